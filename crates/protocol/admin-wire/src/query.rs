@@ -43,7 +43,8 @@ pub struct LossConsent {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct DrainConsent {
-    /// Whether to narrow an erasure code that follows the hardware, if too few disks remain. The default is false.
+    /// Whether to narrow an erasure code that follows the hardware, if too few disks remain. By default, it only
+    /// returns to a code of the last week.
     pub narrow_code: Option<bool>,
 }
 

@@ -57,17 +57,19 @@ pub(super) struct BasicSettings {
     /// Set the erasure code as data and parity shards, such as 4+2 [default: depends on the number of disks and nodes].
     ///
     /// The value applies at the first start. Change it later with `stonecrop admin class set STANDARD --erasure K+M`.
-    /// The flag pins the code, also at a later start. The server starts with any code that the store has or had, and
-    /// refuses another. The default follows the hardware: 1+0 (no redundancy) for one disk, 1+1 for two, 1+2 for three,
-    /// 2+2 for four or five, and 4+2 for more. Three or more nodes get a code of up to 8+4 under which reads and writes
-    /// continue without any one node. See docs/operate/planning.md.
+    /// The flag pins the code, also at a later start, unless `admin class set` has set it to `auto`. The server starts
+    /// with any code that the store has or had, and refuses another. The default follows the hardware: 1+0 (no
+    /// redundancy) for one disk, 1+1 for two, 1+2 for three, 2+2 for four or five, and 4+2 for more. Three or more
+    /// nodes get a code of up to 8+4 under which reads and writes continue without any one node. See
+    /// docs/operate/planning.md.
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]
     erasure: Option<String>,
 
     /// Declare that every storage directory of this node is on a redundant volume: RAID, ZFS or a cloud disk.
     ///
     /// An intact store without redundancy of its own then reports HEALTHY instead of AT RISK. The server cannot verify
-    /// the declaration, and stores data as before. Set it on all nodes. See docs/operate/planning.md.
+    /// the declaration. Further volumes then change the erasure code only to tolerate the loss of a node. Set it on all
+    /// nodes. See docs/operate/planning.md.
     #[arg(long, env = "STONECROP_REDUNDANT_VOLUMES")]
     redundant_volumes: bool,
 

@@ -87,7 +87,7 @@ impl CodeChoice {
             (None, Some(pools)) if has_one_disk => {
                 let standard = pools.classes().classes.get(&StorageClass::Standard);
                 let mut codes = standard.iter().flat_map(|class| &class.former_profiles);
-                let is_wanted = is_chosen || config.has_redundant_volumes || codes.any(|code| 1 < code.shards());
+                let is_wanted = is_chosen || codes.any(|code| 1 < code.shards());
                 Some(if is_wanted { Chooser::Operator } else { Chooser::Default })
             }
             (Some(Chooser::Default), _) if config.profile.is_some() => Some(Chooser::Operator),
@@ -109,6 +109,11 @@ impl Cluster {
     /// Returns the choice in this node's newest view.
     pub fn code_choice(&self) -> CodeChoice {
         CodeChoice::read(self.consensus.newest().view.as_ref())
+    }
+
+    /// Returns whether the volumes of this node are declared redundant.
+    pub fn has_redundant_volumes(&self) -> bool {
+        self.has_redundant_volumes
     }
 
     /// Pins the code, or lets it follow the hardware. Durable on return. A change that was planned before a pin is

@@ -255,11 +255,14 @@ impl Controller {
         }
         let (mut obstacle, mut lost) = (None, BTreeSet::new());
         for ((node, disk, is_drain), disks) in units {
-            let lacking = self.room.lacking(&(&lost | &disks), is_drain).await;
+            let Some(lacking) = self.room.lacking(&(&lost | &disks), is_drain).await else { break };
             if 0 < lacking {
                 let unit = disk.map_or_else(|| format!("node {}", node.0), |disk| format!("disk {disk}"));
                 let lacking = env::size_text(lacking);
-                obstacle = Some(format!("the rebuild of {unit} waits, because the other disks lack {lacking}"));
+                let drain = if is_drain { "" } else { ", or drain it to use the last 5% of their space" };
+                obstacle = Some(format!(
+                    "the rebuild of {unit} waits, because the other disks lack {lacking}: bring it back, or add disks{drain}"
+                ));
                 continue;
             }
             for id in disks {

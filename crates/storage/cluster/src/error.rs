@@ -134,7 +134,7 @@ pub enum Error {
     /// More directories would share a drive than a default erasure code can lose.
     #[error(
         "the directories {} are on one drive, whose failure would lose objects: give each drive at most two \
-         directories, or start the server with --redundant-volumes or --erasure",
+         directories, or start the server with --redundant-volumes, or pin a code with --erasure",
         Vec::from_iter(paths.iter().map(|path| path.display().to_string())).join(", ")
     )]
     CrowdedDrive {

@@ -53,20 +53,25 @@ impl RebuildRoom {
         let holders =
             topology.disks().keys().filter(|disk| topology.has_slot_in(pool, **disk) && !silent.contains_key(disk));
         let holders: BTreeSet<DiskId> = holders.copied().collect();
-        let slots = topology.table_of(pool).into_iter().flat_map(|table| table.slots());
-        let slot_count = slots.filter(|slot| slot.write_target().is_some_and(|disk| holders.contains(&disk))).count();
+        let slots = || topology.table_of(pool).into_iter().flat_map(|table| table.slots());
+        let own = || slots().filter(|slot| slot.write_target().is_some_and(|disk| holders.contains(&disk)));
+        let (slot_count, pending) = (own().count(), own().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count());
         drop(topology);
         let capacities = DiskCapacities::query(self.node, &self.publisher, &self.peers).await;
-        let (live, free) = capacities.live_and_free(&holders);
-        let room = (u128::from(free / 2) * slot_count as u128).checked_div(u128::from(live));
-        room.and_then(|room| usize::try_from(room).ok()).unwrap_or(usize::MAX)
+        let (live, free) = (capacities.live(&holders), capacities.free_beyond(&holders, FREE_PERCENT_MIN));
+        let room = (u128::from(free / 2) * (slot_count - pending) as u128).checked_div(u128::from(live));
+        room.and_then(|room| usize::try_from(room).ok()).map_or(usize::MAX, |room| room.saturating_sub(pending))
     }
 
     /// Returns the bytes that are lacking to rebuild the shards of the disks `lost`, after all rebuilds that are in
-    /// progress. A drain, which an operator has requested (`is_drain`), may use all free space.
-    pub(crate) async fn lacking(&self, lost: &BTreeSet<DiskId>, is_drain: bool) -> u64 {
+    /// progress. A drain, which an operator has requested (`is_drain`), may use all free space. Returns `None` if a
+    /// working disk has not reported its space.
+    pub(crate) async fn lacking(&self, lost: &BTreeSet<DiskId>, is_drain: bool) -> Option<u64> {
         let capacities = DiskCapacities::query(self.node, &self.publisher, &self.peers).await;
         let topology = self.publisher.current();
+        if topology.shard_disks().any(|(id, disk)| disk.is_responsive() && !capacities.has(*id)) {
+            return None;
+        }
         let lacking = |table: &Arc<Table>| {
             let working = topology.disks().iter().filter(|(id, disk)| disk.is_responsive() && !lost.contains(id));
             let holders = working.clone().map(|(id, _)| *id).filter(|id| topology.has_slot_in(table.pool(), *id));
@@ -75,10 +80,10 @@ impl RebuildRoom {
             let kept_percent = if is_drain { 0 } else { FREE_PERCENT_MIN };
             let room = capacities.free_beyond(&takers.map(|(id, _)| *id).collect(), kept_percent);
             let holders = holders.collect();
-            rebuild_size(table, lost, &holders, capacities.live_and_free(&holders).0).saturating_sub(room)
+            rebuild_size(table, lost, &holders, capacities.live(&holders)).saturating_sub(room)
         };
         // Each estimate includes the shards of the other pools on the same disks.
-        topology.tables().map(lacking).max().unwrap_or(0)
+        topology.tables().map(lacking).max()
     }
 }
 
@@ -88,7 +93,7 @@ fn rebuild_size(table: &Table, lost: &BTreeSet<DiskId>, holders: &BTreeSet<DiskI
     let (mut moved, mut pending, mut filled) = (0_u128, 0, 0);
     for slot in table.slots() {
         match slot {
-            _ if slot.write_target().is_some_and(|disk| lost.contains(&disk)) => moved += 1,
+            _ if slot.read_sources().any(|disk| lost.contains(&disk)) => moved += 1,
             Slot::Rebuilding(_) => pending += 1,
             Slot::Stable(disk) | Slot::Moving { from: disk, .. } => filled += u128::from(holders.contains(&disk)),
             Slot::Vacant => {}

@@ -95,7 +95,7 @@ pub(super) async fn drain(
     drain: Drain<'_>,
     consent: DrainConsent,
 ) -> Result<Option<String>, Refused> {
-    let consent = if consent.narrow_code == Some(true) { Consent::LowerTolerance } else { Consent::Absent };
+    let consent = consent.narrow_code.map(|is_given| if is_given { Consent::LowerTolerance } else { Consent::Absent });
     Ok(state.store.classes().drain(drain, consent).await??.map(|profile| profile.to_string()))
 }
 

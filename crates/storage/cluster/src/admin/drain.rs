@@ -30,11 +30,14 @@ impl Cluster {
     ///
     /// As [`Cluster::command_disk`].
     pub async fn disks_to_drain(&self, drain: Drain<'_>) -> Result<BTreeSet<DiskId>> {
+        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         let taken = match drain {
             Drain::Disk(digits) => Taken::Disk(find_disk(self, digits).await?.1),
-            Drain::Node(node) | Drain::Removal(node) => Taken::Node(NodeId(node)),
+            Drain::Node(node) | Drain::Removal(node) => {
+                self.check_node(&fleet.nodes, node, drain == Drain::Removal(node))?;
+                Taken::Node(NodeId(node))
+            }
         };
-        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         SafetyChecks { cluster: self, fleet: &fleet, is_recoded: true }.refuse_drain(taken).await?;
         Ok(fleet.all_disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect())
     }

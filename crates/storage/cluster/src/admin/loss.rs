@@ -67,8 +67,9 @@ impl Cluster {
     /// Returns the absent disks among the `discarded` ones, with descriptions, if some objects lack shards.
     async fn needed_among(&self, discarded: Discarded<'_>) -> Result<Vec<(DiskId, String)>> {
         // A stalled node cannot read the current state, and must still be able to add a disk.
-        let fleet = Fleet::read(self.consensus.newest().view.as_ref())?;
-        let mut absent = fleet.absent_disks(&self.topology());
+        let view = self.consensus.newest().view;
+        let fleet = Fleet::read(view.as_ref())?;
+        let mut absent = self.absent_disks_in(view, &self.topology()).await?;
         absent.retain(|disk, _| {
             fleet.all_disks().any(|(node, id, entry)| id == *disk && discarded.includes(node, id, entry))
         });

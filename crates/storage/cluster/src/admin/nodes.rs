@@ -41,9 +41,7 @@ impl Cluster {
 
     pub(super) async fn change_node(&self, node: u64, command: NodeCommand, is_recoded: bool) -> Result<()> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
-        if !fleet.nodes.members.contains_key(&node) {
-            return Err(Error::NoSuchNode { node });
-        }
+        self.check_node(&fleet.nodes, node, false)?;
         if command != NodeCommand::Undrain {
             SafetyChecks { cluster: self, fleet: &fleet, is_recoded }.refuse_drain(Taken::Node(NodeId(node))).await?;
         }
@@ -54,16 +52,22 @@ impl Cluster {
                 documents.set_leaving(false, |_| Ok(())).await?;
                 documents.command_disks(DiskCommand::Undrain).await
             }
-            NodeCommand::Remove => {
-                // A metadata node is gone at once, unless it still has handoff shards.
-                let mut current = self.mirrors().reports();
-                current.retain(|other, report| !report.is_stalled && !self.availability_tracker.is_down(*other));
-                let is_down = self.availability_tracker.is_down(NodeId(node));
-                documents
-                    .set_leaving(true, |nodes| if is_down { Ok(()) } else { check_others(nodes, node, &current) })
-                    .await
-            }
+            NodeCommand::Remove => documents.set_leaving(true, |nodes| self.check_node(nodes, node, true)).await,
         }
+    }
+
+    /// Refuses a command for a node that is no member, and a removal that leaves too few metadata nodes.
+    pub(super) fn check_node(&self, nodes: &Nodes, node: u64, is_removal: bool) -> Result<()> {
+        if !nodes.members.contains_key(&node) {
+            return Err(Error::NoSuchNode { node });
+        }
+        if !is_removal || self.availability_tracker.is_down(NodeId(node)) {
+            return Ok(());
+        }
+        // A metadata node is gone at once, unless it still has handoff shards.
+        let mut current = self.mirrors().reports();
+        current.retain(|other, report| !report.is_stalled && !self.availability_tracker.is_down(*other));
+        check_others(nodes, node, &current)
     }
 }
 

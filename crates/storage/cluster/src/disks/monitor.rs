@@ -180,8 +180,12 @@ impl Monitor {
         let usage = disk.usage().await.ok();
         self.usages.extend(usage.map(|usage| (id, usage)));
         // The state refers to the space for shards. The metadata engine reports the space for its mirrors itself.
-        let has_shards = self.config.role().stores_shards() || usage.is_some_and(|usage| 0 < usage.shards);
-        let full = has_shards && usage.is_some_and(is_full);
+        let full = match self.config.role().stores_shards() {
+            true => usage.is_some_and(is_full),
+            false => {
+                self.publisher.current().is_stand_in(id) && usage.is_some_and(|it| it.full || it.available < it.reserve)
+            }
+        };
         let observed = match doubt {
             Some(_) => ObservedState::Suspect { full },
             None => ObservedState::InService { full },

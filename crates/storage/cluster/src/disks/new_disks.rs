@@ -80,7 +80,9 @@ pub(crate) async fn refuse_crowded_drive(
     }
     let (inspect_env, paths) = (env.clone(), [kept, new.clone()].concat());
     let group = move || {
-        let inspect = |(id, path): (u128, &PathBuf)| Some((DiskId(id), Device::inspect(&inspect_env, path)?));
+        // A new directory may not exist yet.
+        let device = |path: &PathBuf| path.ancestors().find_map(|above| Device::inspect(&inspect_env, above));
+        let inspect = |(id, path)| Some((DiskId(id), device(path)?));
         let numbers = drive_numbers(&(0..).zip(&paths).filter_map(inspect).collect());
         let mut drives: BTreeMap<u64, Vec<PathBuf>> = BTreeMap::new();
         for (id, path) in (0..).map(DiskId).zip(paths) {

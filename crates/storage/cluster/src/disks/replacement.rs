@@ -15,6 +15,7 @@ use meta::{Consensus, View};
 use placement::{DiskId, Group, NodeId, Slot, StripeId, Table};
 
 use super::probes::DiskProbes;
+use super::substitutes::with_substitutes;
 use super::{DiskSet, Entry, Roster, Site, Step};
 use crate::error::Result;
 use crate::membership::fleet::Fleet;
@@ -87,12 +88,16 @@ impl ReplacementCheck<'_> {
         is_working: impl Fn(NodeId, DiskId, &Entry) -> bool,
     ) -> Result<bool> {
         let fleet = Fleet::read(view.as_ref())?;
-        let pools = Pools::read(view.as_ref())?;
-        let has_stand_ins = pools.as_ref().is_some_and(Pools::has_stand_ins);
-        let may_hold = |node| has_stand_ins || fleet.nodes.stores_shards(node);
-        let Some(pools) = pools.filter(|_| may_hold(node)) else { return Ok(false) };
+        let stand_ins = fleet.all_disks().filter(|(of, ..)| !fleet.nodes.stores_shards(*of));
+        // Only a metadata node has the handoff index.
+        let stand_ins = stand_ins.filter(|_| self.metadata.local().is_some()).map(|(_, id, _)| id).collect();
+        let stand_ins = with_substitutes(self.env, view.clone(), stand_ins).await?;
+        let holders =
+            || fleet.all_disks().filter(|(of, id, _)| fleet.nodes.stores_shards(*of) || stand_ins.contains(id));
+        let is_holder = fleet.nodes.stores_shards(node) || holders().any(|(of, ..)| of == node);
+        let Some(pools) = Pools::read(view.as_ref())?.filter(|_| is_holder) else { return Ok(false) };
         let mut census = Census { pools, working: BTreeSet::new(), absent: BTreeSet::new() };
-        for (node, id, entry) in fleet.all_disks().filter(|(node, ..)| may_hold(*node)) {
+        for (node, id, entry) in holders() {
             if is_working(node, id, entry) {
                 census.working.insert(id);
             } else if !entry.state.is_removed() {

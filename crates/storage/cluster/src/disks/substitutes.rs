@@ -4,10 +4,11 @@
 //! handoff index record such shards, so the placement table alone cannot show that a disk is unused.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use env::Env;
 use meta::record::StripeException;
-use meta::{Consensus, View, query};
+use meta::{Consensus, View, level, query};
 use placement::DiskId;
 
 use crate::error::Result;
@@ -59,6 +60,19 @@ async fn current_use(
     let (view, disks) = (consensus.read().await?.view, disks.clone());
     let shards = env.blocking(move || substitutes_on(view.as_ref(), &disks)).await?;
     Ok((0 < shards).then_some(Use::Substitutes(shards)))
+}
+
+/// Returns those `disks` of metadata nodes that have handoff shards in `view`.
+///
+/// # Errors
+///
+/// [`crate::Error::Meta`].
+pub(crate) async fn with_substitutes(env: &Env, view: Arc<dyn View>, disks: Vec<DiskId>) -> Result<BTreeSet<DiskId>> {
+    if disks.is_empty() || view.level() < level::STAND_INS {
+        return Ok(BTreeSet::new());
+    }
+    let keep = move |disk| substitutes_on(view.as_ref(), &[disk].into()).map(|count| (0 < count).then_some(disk));
+    env.blocking(move || disks.into_iter().filter_map(|disk| keep(disk).transpose()).collect()).await
 }
 
 /// Counts the handoff shards on `disks`. Until the handoff index is complete, it scans all manifests, and can block for

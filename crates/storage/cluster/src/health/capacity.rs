@@ -77,12 +77,14 @@ impl DiskCapacities {
         Self(own.into_iter().map(|(disk, capacity)| (disk, (node, capacity))).collect())
     }
 
-    /// Returns the bytes of the live shards on `disks`, and the free bytes of their file systems.
-    pub(crate) fn live_and_free(&self, disks: &BTreeSet<DiskId>) -> (u64, u64) {
-        let reported = || disks.iter().filter_map(|disk| self.0.get(disk));
-        let free =
-            BTreeMap::from_iter(reported().map(|(node, capacity)| ((*node, capacity.file_system), capacity.free)));
-        (reported().map(|(_, capacity)| capacity.live).sum(), free.into_values().fold(0, u64::saturating_add))
+    /// Returns the bytes of the live shards on `disks`.
+    pub(crate) fn live(&self, disks: &BTreeSet<DiskId>) -> u64 {
+        disks.iter().filter_map(|disk| self.0.get(disk)).map(|(_, capacity)| capacity.live).sum()
+    }
+
+    /// Returns whether `disk` has reported its space.
+    pub(crate) fn has(&self, disk: DiskId) -> bool {
+        self.0.contains_key(&disk)
     }
 
     /// Returns the free bytes of the file systems of `disks` beyond `percent` of the space that each has for shards.

@@ -68,11 +68,14 @@ impl Fleet {
     pub(crate) fn labels(&self) -> Labels {
         let disk_kinds = self.all_disks().filter_map(|(_, id, entry)| Some((id, entry.kind.clone()?))).collect();
         let without_shards = self.nodes.ids().filter(|node| !self.nodes.stores_shards(*node)).collect();
+        let is_stand_in = |(node, _, entry): &(NodeId, DiskId, &Entry)| {
+            !self.nodes.stores_shards(*node) && !self.state(*node, entry, &BTreeSet::new()).is_draining()
+        };
         Labels {
             disk_kinds,
             racks: self.nodes.racks(),
             without_shards,
-            allows_stand_ins: false,
+            stand_ins: self.disks().filter(is_stand_in).map(|(_, id, _)| id).collect(),
             without_metadata: self.nodes.storage_ids().collect(),
         }
     }

@@ -6,6 +6,7 @@ use env::Env;
 use meta::{View, query};
 use placement::{DiskId, NodeId};
 
+use crate::code_choice::CodeChoice;
 use crate::config::ClusterConfig;
 use crate::disks::Site;
 use crate::documents;
@@ -108,8 +109,10 @@ impl Occupant {
 fn is_used(view: &dyn View) -> Result<bool> {
     let documents = query::documents(view, "", None, DOCUMENT_COUNT_MAX)?;
     let is_own = |name: &str| OWN_DOCUMENTS.iter().any(|prefix| name.starts_with(prefix));
+    let classes = query::classes(view)?;
     Ok(documents.len() == DOCUMENT_COUNT_MAX
         || documents.iter().any(|(name, _)| !is_own(name))
         || !query::list_buckets_and_deleted(view, "", 1)?.buckets.is_empty()
-        || query::classes(view)? != query::Classes::default())
+        || classes.has_several()
+        || !(classes.is_initial() || CodeChoice::read(view).follows()))
 }

@@ -2,7 +2,7 @@
 //!
 //! Each running store writes a marker with a new name to its tiers, at each start of a leader and seven times per
 //! quarantine. A copy of the store does not know the later names. An object is deleted only if a whole quarantine has
-//! passed since it became unused, and since the foreign markers at its tier last changed.
+//! passed since it became unused, and since its tier last listed a new foreign marker.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,22 +17,27 @@ use crate::membership::nodes::{decode, encode};
 /// Name of the document that holds the [`TierMarkers`].
 pub(crate) const TIER_MARKERS: &str = "tiers/markers";
 
+/// The number of own names that are remembered although no tier lists them. A copy of a bucket can bring them back.
+const OWN_COUNT_MIN: usize = 512;
+
 /// The markers that a store has written and seen. All times and spans are in intent epochs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TierMarkers {
     /// For some epochs, a log index that was reached by the end of the epoch.
     indexes: BTreeMap<u64, u64>,
+    /// The names of this store, oldest first. They are not kept per URL, because several can lead to one bucket.
+    own: Vec<u128>,
+    /// The other names that tiers list, each with the epoch in which it was first seen.
+    foreign: BTreeMap<u128, u64>,
     /// The state of each URL that has ever been a tier.
     tiers: BTreeMap<String, Tier>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Tier {
-    /// The names of this store that the tier may list.
-    own: BTreeSet<u128>,
-    /// The other names in the last listing.
-    foreign: BTreeSet<u128>,
-    /// The epoch in which a listing last showed a new foreign name.
+    /// The names in the last listing.
+    listed: BTreeSet<u128>,
+    /// The last epoch in which a foreign name of this tier was first seen.
     shared_in: Option<u64>,
 }
 
@@ -67,34 +72,26 @@ impl TierMarkers {
         documents::change(&cluster.consensus(), TIER_MARKERS, |markers| Ok(change(markers))).await
     }
 
-    /// Records that the log had reached `index` in `epoch`, and forgets the indexes that `quarantine` no longer needs.
-    pub fn note_index(&mut self, epoch: u64, index: u64, quarantine: u64) {
+    /// Records `name` as the store's own, and that the log had reached `index` in `epoch`. Call it before the marker is
+    /// written.
+    pub fn renew(&mut self, name: u128, (epoch, index): (u64, u64), quarantine: u64) {
         self.indexes.insert(epoch, index);
         if let Some((&oldest, _)) = self.indexes.range(..epoch.saturating_sub(quarantine)).next_back() {
             self.indexes = self.indexes.split_off(&oldest);
         }
+        let old = ..self.own.len().saturating_sub(OWN_COUNT_MIN);
+        self.own.extract_if(old, |name| self.tiers.values().all(|tier| !tier.listed.contains(name))).for_each(drop);
+        self.own.push(name);
     }
 
-    /// Records `name` as the store's own. Call it before the marker is written to `url`.
-    pub fn add_own(&mut self, url: &str, name: u128) {
-        self.tiers.entry(url.to_owned()).or_default().own.insert(name);
-    }
-
-    /// Records that `url` has `listed` these names by `epoch`, and returns the store's own among them. Several URLs can
-    /// lead to one bucket.
-    pub fn note_listing(&mut self, url: &str, listed: &BTreeSet<u128>, epoch: u64) -> BTreeSet<u128> {
-        let (own, foreign) = listed.iter().partition(|name| self.tiers.values().any(|tier| tier.own.contains(name)));
+    /// Records that `url` has `listed` these names by `epoch`, and returns the store's own among them, oldest first.
+    pub fn note_listing(&mut self, url: &str, listed: &BTreeSet<u128>, epoch: u64) -> Vec<u128> {
+        let foreign = listed.iter().filter(|name| !self.own.contains(name));
+        let newest = foreign.map(|name| *self.foreign.entry(*name).or_insert(epoch)).max();
         let tier = self.tiers.entry(url.to_owned()).or_default();
-        let before = std::mem::replace(&mut tier.foreign, foreign);
-        if !tier.foreign.is_subset(&before) {
-            tier.shared_in = Some(epoch);
-        }
-        own
-    }
-
-    /// Replaces the own names at `url` with those of a listing that followed the newest marker.
-    pub fn set_own(&mut self, url: &str, listed: BTreeSet<u128>) {
-        self.tiers.entry(url.to_owned()).or_default().own = listed;
+        *tier = Tier { listed: listed.clone(), shared_in: tier.shared_in.max(newest) };
+        self.foreign.retain(|name, _| self.tiers.values().any(|tier| tier.listed.contains(name)));
+        self.own.iter().copied().filter(|name| listed.contains(name)).collect()
     }
 
     /// Returns for how many more epochs another store prevents deletions at `url`, if one does.
@@ -103,13 +100,12 @@ impl TierMarkers {
         Some(shared_in.saturating_add(quarantine).checked_sub(epoch)? + 1)
     }
 
-    /// Returns the log index up to which the entries in the deletion lists of `url` are due in `epoch`.
-    pub fn due_index(&self, url: &str, epoch: u64, quarantine: u64) -> Option<u64> {
+    /// Returns the log index up to which the entries of deletion lists have waited for their quarantine in `epoch`.
+    pub fn aged_index(&self, epoch: u64, quarantine: u64) -> Option<u64> {
         if quarantine == 0 {
             return Some(u64::MAX);
         }
-        let (_, index) = self.indexes.range(..epoch.saturating_sub(quarantine)).next_back()?;
-        self.shared_for(url, epoch, quarantine).is_none().then_some(*index)
+        self.indexes.range(..epoch.saturating_sub(quarantine)).next_back().map(|(_, index)| *index)
     }
 }
 

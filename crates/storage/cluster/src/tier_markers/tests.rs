@@ -35,15 +35,16 @@ struct Store {
 
 impl Store {
     fn exchange(&mut self, bucket: &mut BTreeSet<u128>, keeps_markers: bool) {
-        self.markers.add_own(URL, self.name);
         bucket.insert(self.name);
         let own = self.markers.note_listing(URL, bucket, self.epoch);
         bucket.retain(|name| keeps_markers || *name == self.name || !own.contains(name));
-        self.markers.set_own(URL, own);
     }
 
     fn take_due(&mut self) -> Vec<u128> {
-        let due = self.markers.due_index(URL, self.epoch, WEEK);
+        let due = self
+            .markers
+            .aged_index(self.epoch, WEEK)
+            .filter(|_| self.markers.shared_for(URL, self.epoch, WEEK).is_none());
         self.listed.extract_if(.., |index, _| Some(*index) <= due).map(|(_, object)| object).collect()
     }
 }
@@ -70,7 +71,7 @@ fn run(seed: u64, planted: Option<Planted>) -> std::result::Result<(), &'static 
             let is_renewed = store.epoch.is_multiple_of(DAY);
             if is_renewed || (!has_run && planted != Some(Planted::NoMarkerAtStart)) {
                 store.name = if has_run && planted == Some(Planted::NoRenewal) { store.name } else { random() };
-                store.markers.note_index(store.epoch, store.index - 1, WEEK);
+                store.markers.renew(store.name, (store.epoch, store.index - 1), WEEK);
                 store.exchange(&mut bucket, keeps_markers);
             }
             if is_busy && random() % 2 == 0 {
@@ -115,20 +116,22 @@ fn the_histories_find_each_planted_mistake() {
 }
 
 #[test]
-fn a_name_that_was_written_through_another_url_is_not_foreign() {
+fn a_new_address_or_an_old_copy_of_the_bucket_shows_no_new_store() {
+    const FORMER: &str = "https://former.invalid/cold";
     let mut markers = TierMarkers::default();
-    markers.add_own("https://former.invalid/cold", 1);
-    assert_eq!(markers.note_listing(URL, &[1].into(), 5), [1].into());
-    assert_eq!(markers.shared_for(URL, 5, WEEK), None);
-    markers.note_listing(URL, &[1, 2].into(), 5);
-    assert_eq!([5, 19, 20].map(|epoch| markers.shared_for(URL, epoch, WEEK)), [Some(15), Some(1), None]);
+    for name in 1..=1000 {
+        markers.renew(name, (5, 0), WEEK);
+        markers.note_listing(FORMER, &[1, name, 5000].into(), 5);
+    }
+    assert!(markers.own.len() <= OWN_COUNT_MIN + 2);
+    assert_eq!(markers.note_listing(URL, &[1, 900, 5000].into(), 10), [1, 900]);
+    assert_eq!([10, 19, 20].map(|epoch| markers.shared_for(URL, epoch, WEEK)), [Some(10), Some(1), None]);
 }
 
 #[test]
 fn golden_tier_markers() {
     let mut markers = TierMarkers::default();
-    markers.note_index(300, 301, WEEK);
-    markers.add_own(URL, 1 << 100);
+    markers.renew(1 << 100, (300, 301), WEEK);
     markers.note_listing(URL, &[1 << 100, 302].into(), 303);
     assert_eq!(TierMarkers::decode(&Document::encode(&markers)).unwrap(), markers);
     let mut samples = golden::Samples::new("document-tier-markers");

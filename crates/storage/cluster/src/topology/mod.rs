@@ -39,8 +39,9 @@ pub(crate) struct Labels {
     pub(crate) racks: BTreeMap<NodeId, RackId>,
     /// The nodes whose role stores no shards.
     pub(crate) without_shards: BTreeSet<NodeId>,
-    /// Whether the feature level allows handoff shards on those nodes.
-    pub(crate) allows_stand_ins: bool,
+    /// The disks of those nodes that may get handoff shards. The fence of a removal covers them, because they are read
+    /// from the same state as the tables.
+    pub(crate) stand_ins: BTreeSet<DiskId>,
     /// The storage nodes.
     pub(crate) without_metadata: BTreeSet<NodeId>,
 }

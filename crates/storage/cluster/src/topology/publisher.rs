@@ -45,8 +45,9 @@ impl Publisher {
         let _refreshing = self.refreshing.lock();
         let view = consensus.newest().view;
         let pools = self.current().pools.read_again(view.as_ref())?;
-        let allows_stand_ins = level::STAND_INS <= view.level();
-        self.set_pools(pools, Labels { allows_stand_ins, ..Fleet::read(view.as_ref())?.labels() });
+        let mut labels = Fleet::read(view.as_ref())?.labels();
+        labels.stand_ins.retain(|_| level::STAND_INS <= view.level());
+        self.set_pools(pools, labels);
         Ok(())
     }
 

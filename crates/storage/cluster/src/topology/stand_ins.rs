@@ -16,21 +16,21 @@ pub(crate) fn uses_stand_ins(profile: Profile) -> bool {
 impl Topology {
     /// Returns the stand-ins that accept shards of `table` now. They do not replace the space of a full disk.
     pub fn stand_ins(&self, table: &Table) -> Vec<DiskId> {
-        let is_allowed = self.labels.allows_stand_ins && uses_stand_ins(table.profile());
-        if !is_allowed || self.shard_disks().any(|(_, disk)| disk.state().is_full()) {
+        if !uses_stand_ins(table.profile()) || self.shard_disks().any(|(_, disk)| disk.state().is_full()) {
             return Vec::new();
         }
-        let disks = self.cluster_disks.keys().copied();
-        disks
-            .filter(|disk| !self.stores_shards(*disk) && self.keeps_handoffs(*disk) && self.is_writable(*disk))
-            .collect()
+        self.labels.stand_ins.iter().copied().filter(|disk| self.is_writable(*disk)).collect()
+    }
+
+    /// Returns whether `disk` is a stand-in that some pool uses.
+    pub(crate) fn is_stand_in(&self, disk: DiskId) -> bool {
+        self.labels.stand_ins.contains(&disk) && self.pools.has_stand_ins()
     }
 
     /// Returns whether a commit may name `disk` for a handoff shard. Any other disk can be removed at any time
     /// (decision 0039).
     pub fn keeps_handoffs(&self, disk: DiskId) -> bool {
-        let stays = || self.cluster_disks.get(&disk).is_some_and(|disk| !disk.state().is_draining());
-        self.has_slot(disk) || (!self.stores_shards(disk) && stays())
+        self.has_slot(disk) || self.labels.stand_ins.contains(&disk)
     }
 
     /// Returns the disks on which a shard can be, including absent ones and stand-ins.

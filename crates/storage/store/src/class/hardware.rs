@@ -14,6 +14,7 @@ use placement::{DiskId, PoolId, Profile};
 
 use super::planner::{Planned, Planner};
 use super::request::{ClassPlan, ClassRequest, Consent, DiskRequest};
+use super::space::scale;
 use super::spread::{AMPLE_PARITY, Place, disks_per_node};
 use super::{ATTEMPTS_MAX, StorageClasses, of_cluster};
 use crate::error::{Error, ProposeError, Result};
@@ -35,6 +36,11 @@ const PAUSE_FACTOR: u32 = 100;
 
 /// The share of its disks that data with parity may fill after a change to a code that needs more space, in percent.
 const COSTLIER_FILL_PERCENT_MAX: u64 = 75;
+
+/// The share of the raw space that objects must be able to use after a change, in percent, and that share for a first
+/// parity. A code that needs a small disk in every stripe would limit the store to the size of that disk.
+const USABLE_PERCENT_MIN: u64 = 30;
+const FIRST_USABLE_PERCENT_MIN: u64 = 10;
 
 /// What a code is chosen for.
 #[derive(PartialEq)]
@@ -100,11 +106,16 @@ impl Follower {
 fn check_gain(present: Profile, target: Profile, plan: &ClassPlan, may_rewrite: bool) -> Result<()> {
     let is_costlier = present.shards() * usize::from(target.data()) < target.shards() * usize::from(present.data());
     let is_tight = plan.capacity_bytes / 100 * COSTLIER_FILL_PERCENT_MAX < plan.needed_bytes;
+    let percent_min = if present.parity() == 0 { FIRST_USABLE_PERCENT_MIN } else { USABLE_PERCENT_MIN };
+    let usable_bytes = scale(plan.capacity_bytes, target.data().into(), target.shards());
     let reason = match plan.rewrite_bytes {
         0 => return Ok(()),
         _ if plan.lowers_tolerance => plan.lower_tolerance(),
         _ if is_costlier && is_tight && 0 < present.parity() => {
             format!("the data would fill more than {COSTLIER_FILL_PERCENT_MAX}% of the disks")
+        }
+        _ if usable_bytes < plan.raw_bytes / 100 * percent_min => {
+            format!("objects could use less than {percent_min}% of the disks")
         }
         _ if !may_rewrite => "the disks have changed within the last day".to_owned(),
         _ => return Ok(()),
@@ -118,8 +129,9 @@ impl StorageClasses<'_> {
     ///
     /// # Errors
     ///
-    /// `ConsentNeeded`, unless the store has had that code within the last week; as [`StorageClasses::set`].
-    async fn narrow_for(self, leaving: BTreeSet<DiskId>, consent: Consent) -> Result<Option<Profile>> {
+    /// `ConsentNeeded`, if `consent` is withheld, or is not stated and the store has not had that code within the last
+    /// week; as [`StorageClasses::set`].
+    async fn narrow_for(self, leaving: BTreeSet<DiskId>, consent: Option<Consent>) -> Result<Option<Profile>> {
         self.store.cluster().publish_changes().await.map_err(of_cluster)?;
         let present = self.store.cluster().topology().standard_table().profile();
         let hardware = self.hardware(&leaving)?.filter(|it| (1..present.shards()).contains(&it.disks.len()));
@@ -129,7 +141,7 @@ impl StorageClasses<'_> {
         let left_in = self.store.cluster().code_choice().left_in(target);
         let is_return = left_in.is_some_and(|left_in| epoch.0 <= left_in.saturating_add(RETURN_EPOCHS));
         let check = |plan: &ClassPlan| {
-            if is_return || consent == Consent::LowerTolerance {
+            if consent.map_or(is_return, |consent| consent == Consent::LowerTolerance) {
                 return Ok(());
             }
             let loss = if plan.lowers_tolerance { format!(", and {}", plan.lower_tolerance()) } else { String::new() };
@@ -148,7 +160,7 @@ impl StorageClasses<'_> {
     /// # Errors
     ///
     /// The outer error is that of the change, as for [`StorageClasses::set`]. The inner one is that of the drain.
-    pub async fn drain(self, drain: Drain<'_>, consent: Consent) -> Result<cluster::Result<Option<Profile>>> {
+    pub async fn drain(self, drain: Drain<'_>, consent: Option<Consent>) -> Result<cluster::Result<Option<Profile>>> {
         let (cluster, mut narrowed) = (self.store.cluster(), None);
         if self.follows_hardware() {
             match cluster.disks_to_drain(drain).await {

@@ -157,7 +157,9 @@ impl StorageClasses<'_> {
         // The node that creates a cluster can only guess the disks of the others.
         let is_too_wide = self.follows_hardware() && (1..present.shards()).contains(&disks.len());
         let remedy = self.node_loss_remedy().or_else(|| is_too_wide.then(|| Profile::default_for_nodes(&counts)));
-        remedy.or_else(|| spread::better_profile(present, &disks, metadata_count))
+        // A further redundant volume is added for its space.
+        let wants_space = self.follows_hardware() && self.store.cluster().has_redundant_volumes();
+        remedy.or_else(|| spread::better_profile(present, &disks, metadata_count).filter(|_| !wants_space))
     }
 
     /// Returns the profile of `STANDARD` and its disks in service, unless its profile cannot be changed now.

@@ -261,8 +261,10 @@ impl Survey<'_> {
         };
         let disks = self.cluster.disks_for(settings, &self.leaving).map_err(of_cluster)?;
         let capacity_bytes = home.table.as_ref().map_or(0, |table| capacity_of(table, &self.file_systems));
+        let used = self.file_systems.iter().filter(|space| space.disks.iter().any(|disk| disks.contains_key(disk)));
+        let raw_bytes = used.map(|space| space.live + space.free).sum();
         let DiskPool { disk_kind, is_compressed, survives_rack } = settings.clone();
-        Ok(ClassPlan { disks: disks.len(), capacity_bytes, disk_kind, is_compressed, survives_rack, ..plan })
+        Ok(ClassPlan { disks: disks.len(), capacity_bytes, raw_bytes, disk_kind, is_compressed, survives_rack, ..plan })
     }
 
     /// Adds the effects of moving the class's data to `home` to the `plan`. Refuses a move that does not fit.

@@ -79,6 +79,8 @@ pub struct ClassPlan {
     pub needed_bytes: u64,
     /// The size of the shards that the class's disks can hold, until the first of them is full.
     pub capacity_bytes: u64,
+    /// The space for shards on all these disks together.
+    pub raw_bytes: u64,
     /// The failures that the data tolerates now. If the change lowers the tolerance of some data, the value is that of
     /// this data. `None` for a tier.
     pub tolerance_before: Option<FaultTolerance>,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use cluster::{CopyCheck, TierMarkers};
 use futures_util::future::join_all;
+use meta::record::PoolState;
 use meta::{View, query};
 use placement::PoolId;
 
@@ -25,9 +26,10 @@ const RENEWAL_PERIOD_MAX: Duration = Duration::from_hours(24);
 #[derive(Default)]
 pub(super) struct Marking {
     name: u128,
-    /// The monotonic times from which a new name is due, and from which a failed exchange may be repeated.
+    /// The monotonic time from which a new name is due.
     renewal: Duration,
-    retry: Duration,
+    /// The last failure to write the marker, and the monotonic times of the first one and of the next attempt.
+    failure: Option<(String, Duration, Duration)>,
     /// The URLs that have the marker.
     marked: BTreeSet<String>,
 }
@@ -42,43 +44,36 @@ pub(crate) enum Backlog {
 }
 
 impl RemoteTiers<'_> {
-    /// Writes a new marker to each tier when that is due. Only the leader calls this. A tier that fails is tried again
-    /// by a later call.
-    pub(crate) async fn renew_markers(self) -> Result<()> {
+    /// Writes a new marker to each tier when that is due. Only the leader calls this. While a tier lacks the marker,
+    /// returns the reason as a phrase.
+    pub(crate) async fn renew_markers(self) -> Result<Option<String>> {
         let (config, marking) = (self.store.config(), &self.store.bodies().tiers.marking);
         let (env, classes) = (self.store.env(), self.store.cluster().topology().classes().clone());
         let mut pools = BTreeMap::from_iter(classes.pools.keys().filter_map(|id| Some((&classes.tier(*id)?.url, *id))));
         let now = env.clock.monotonic();
         if config.quarantine.is_zero() || pools.is_empty() {
-            return Ok(());
+            return Ok(None);
         }
         if marking.lock().renewal <= now {
             let index = self.store.metadata().read().await?.index;
             let (epoch, quarantine) = (self.epoch().await?, config.quarantine_epochs());
-            self.change_markers(|markers| markers.note_index(epoch, index, quarantine)).await?;
             // The time separates the names of clones that have inherited the state of the random numbers.
             let name = u128::from(env.clock.now().0) << u64::BITS | env.random_u128() >> u64::BITS;
+            self.change_markers(|markers| markers.renew(name, (epoch, index), quarantine)).await?;
             let period = (config.quarantine / MARKERS_PER_QUARANTINE).min(RENEWAL_PERIOD_MAX).max(config.epoch_period);
             *marking.lock() = Marking { name, renewal: now + period, ..Marking::default() };
         }
-        pools.retain(|url, _| {
-            let marking = marking.lock();
-            marking.retry <= now && !marking.marked.contains(*url)
-        });
-        let exchanges = Vec::from_iter(pools.values().map(|pool| self.exchange_markers(*pool)));
-        for (exchanged, url) in join_all(exchanges).await.into_iter().zip(pools.keys()) {
-            let mut marking = marking.lock();
-            match exchanged {
-                Ok(()) => drop(marking.marked.insert((*url).clone())),
-                Err(error) => {
-                    if marking.retry.is_zero() {
-                        tracing::warn!(%error, "cannot write the marker of this store to a tier");
-                    }
-                    marking.retry = env.clock.monotonic() + config.rewrite_pause_min;
-                }
-            }
+        pools.retain(|url, _| !marking.lock().marked.contains(*url));
+        let earlier = marking.lock().failure.clone().filter(|_| !pools.is_empty());
+        if let Some((failure, ..)) = earlier.as_ref().filter(|(.., retry)| now < *retry) {
+            return Ok(Some(failure.clone()));
         }
-        Ok(())
+        let marked = join_all(Vec::from_iter(pools.values().map(|pool| self.mark(*pool)))).await;
+        let failure = marked.into_iter().find_map(Result::err).map(|it| format!("the marker cannot be written ({it})"));
+        let (since, now) = (earlier.map_or(now, |(_, since, _)| since), env.clock.monotonic());
+        let retry = now + now.saturating_sub(since).min(config.epoch_period).max(config.rewrite_pause_min);
+        marking.lock().failure = failure.clone().map(|failure| (failure, since, retry));
+        Ok(failure)
     }
 
     /// Makes the next [`RemoteTiers::renew_markers`] use a new name.
@@ -86,27 +81,32 @@ impl RemoteTiers<'_> {
         *self.store.bodies().tiers.marking.lock() = Marking::default();
     }
 
-    /// Writes the present marker to the tier of `pool`, records the markers there, and deletes the earlier own ones.
-    /// Call it after [`RemoteTiers::renew_markers`].
-    pub(crate) async fn exchange_markers(self, pool: PoolId) -> Result<()> {
+    /// Records the markers at the tier of `pool`, which must show the present one. Call it before deletions, and after
+    /// [`RemoteTiers::renew_markers`].
+    pub(crate) async fn check_markers(self, pool: PoolId) -> Result<()> {
         if self.store.config().quarantine.is_zero() {
             return Ok(());
         }
         let name = self.store.bodies().tiers.marking.lock().name;
         let (url, connection) = self.connect_to(pool).await?;
-        self.change_markers(|markers| markers.add_own(&url, name)).await?;
+        if self.review_markers(&url, &connection).await?.contains(&name) { Ok(()) } else { self.mark(pool).await }
+    }
+
+    /// Writes the present marker to the tier of `pool`, records the markers there, and deletes the earlier own ones.
+    async fn mark(self, pool: PoolId) -> Result<()> {
+        let marking = &self.store.bodies().tiers.marking;
+        let name = marking.lock().name;
+        let (url, connection) = self.connect_to(pool).await?;
         connection.put_marker(name).await?;
         let own = self.review_markers(&url, &connection).await?;
-        if !own.contains(&name) {
-            return Err(unavailable(&url, "LIST does not show the marker that was just stored"));
-        }
-        self.change_markers(|markers| markers.set_own(&url, own.clone())).await?;
-        delete_markers(&connection, &own - &BTreeSet::from([name])).await;
+        let unlisted = || unavailable(&url, "LIST does not show the marker that was just stored");
+        delete_markers(&connection, &own[..own.iter().position(|it| *it == name).ok_or_else(unlisted)?]).await;
+        marking.lock().marked.insert(url);
         Ok(())
     }
 
-    /// Lists and records the markers at a tier, and returns the store's own.
-    pub(super) async fn review_markers(self, url: &str, connection: &Connection) -> Result<BTreeSet<u128>> {
+    /// Lists and records the markers at a tier, and returns the store's own, oldest first.
+    pub(super) async fn review_markers(self, url: &str, connection: &Connection) -> Result<Vec<u128>> {
         let listed = connection.markers().await?;
         let epoch = self.epoch().await?;
         self.change_markers(|markers| markers.note_listing(url, &listed, epoch)).await
@@ -114,6 +114,7 @@ impl RemoteTiers<'_> {
 
     /// Runs `removal`, which returns whether it has dropped `pool`. The store's markers go with the last use of a URL.
     pub(crate) async fn unmark_after(self, pool: PoolId, removal: impl Future<Output = Result<bool>>) -> Result<bool> {
+        self.store.cluster().publish_changes().await.map_err(Error::of_document)?;
         let classes = self.store.cluster().topology().classes().clone();
         let url_of = |pool: PoolId| classes.tier(pool).map(|tier| &tier.url);
         let is_last =
@@ -123,7 +124,7 @@ impl RemoteTiers<'_> {
         let is_dropped = removal.await?;
         if let Some((url, connection)) = tier.filter(|_| is_dropped) {
             self.store.bodies().tiers.marking.lock().marked.remove(&url);
-            delete_markers(&connection, self.review_markers(&url, &connection).await.unwrap_or_default()).await;
+            delete_markers(&connection, &self.review_markers(&url, &connection).await.unwrap_or_default()).await;
         }
         Ok(is_dropped)
     }
@@ -141,8 +142,11 @@ impl RemoteTiers<'_> {
                     (Ok(markers), Ok(is_copy)) => (markers, is_copy),
                     (Err(error), _) | (_, Err(error)) => return Ok(Err(error)),
                 };
-                let due = markers.due_index(&tier.url, epoch.0, quarantine).filter(|due| first.index <= *due);
-                backlogs.insert(pool, due.filter(|_| !is_copy).map_or(Backlog::Waiting, Backlog::Due));
+                // The list of a removed tier does not wait for the other store, whose deletions its markers would stop.
+                let is_open = classes.pool(pool).is_some_and(|pool| pool.state == PoolState::Open);
+                let is_held = is_open && (is_copy || markers.shared_for(&tier.url, epoch.0, quarantine).is_some());
+                let due = markers.aged_index(epoch.0, quarantine).filter(|due| first.index <= *due && !is_held);
+                backlogs.insert(pool, due.map_or(Backlog::Waiting, Backlog::Due));
             }
             Ok(Ok(backlogs))
         };
@@ -159,7 +163,7 @@ impl RemoteTiers<'_> {
             let left = span_text(config.epoch_period.saturating_mul(u32::try_from(epochs).unwrap_or(u32::MAX)));
             format!(
                 "a clone or a later state of this store has used the tier {url}, so nothing is deleted there for {left} \
-                 (stop the other store if it still runs, or give it another tier)"
+                 (stop the other store if it still runs, or remove the tier from it)"
             )
         }))
     }
@@ -180,8 +184,8 @@ impl RemoteTiers<'_> {
 }
 
 /// Deletes markers of this store until the tier refuses one. The others stay recorded as its own.
-async fn delete_markers(connection: &Connection, names: BTreeSet<u128>) {
-    for name in names {
+async fn delete_markers(connection: &Connection, names: &[u128]) {
+    for &name in names {
         if let Err(error) = connection.delete_marker(&Gate::permit_for_uncommitted(), name).await {
             tracing::debug!(%error, "cannot delete an old marker at a tier");
             return;

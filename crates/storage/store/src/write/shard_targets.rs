@@ -119,7 +119,8 @@ impl Substitutes {
         }
         let table = topology.table_of(group.pool());
         // With a single stand-in, the other shard is always on a disk for shards.
-        let stand_in = table.and_then(|table| topology.stand_ins(table).pop());
+        let stand_ins = table.map(|table| topology.stand_ins(table)).unwrap_or_default();
+        let stand_in = stand_ins.into_iter().min_by_key(|disk| disk.0.wrapping_mul(u128::from(stripe.hash() | 1)));
         candidates.extend(stand_in.and_then(|disk| Some((disk, locate(topology, disk)?))));
         let given_max = table.map_or(0, |table| usize::from(table.profile().parity()));
         Self::new(candidates, targets.iter().flatten().filter_map(|disk| locate(topology, *disk)), given_max)

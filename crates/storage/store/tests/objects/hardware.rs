@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Drain};
-use env::{Env, Files, SimFiles};
+use env::{Env, SimFiles};
 use store::bucket::NewBucket;
 use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
 use store::{Background, Error, Freshness, StoreConfig};
@@ -92,7 +92,7 @@ impl Running {
         self.store.classes().set(StorageClass::Standard, &ClassRequest::Disks(request), Consent::Absent).await.unwrap();
     }
 
-    async fn drain(&self, disk: &str, consent: Consent) -> store::Result<Option<String>> {
+    async fn drain(&self, disk: &str, consent: Option<Consent>) -> store::Result<Option<String>> {
         Ok(self.store.classes().drain(Drain::Disk(disk), consent).await?.unwrap().map(|code| code.to_string()))
     }
 
@@ -108,9 +108,10 @@ async fn a_store_gains_parity_by_itself_and_gives_it_up_only_with_a_drain() {
     node.reach("1+1").await;
     let third = node.add(2).await;
     node.reach("1+2").await;
-    assert_eq!(node.drain(&third, Consent::Absent).await.unwrap().unwrap(), "1+1", "a code of the last week");
+    assert!(matches!(node.drain(&third, Some(Consent::Absent)).await, Err(Error::ConsentNeeded { .. })));
+    assert_eq!(node.drain(&third, None).await.unwrap().unwrap(), "1+1", "a code of the last week");
     node.reach("1+1").await;
-    assert_eq!(node.drain(&second, Consent::Absent).await.unwrap().unwrap(), "1+0");
+    assert_eq!(node.drain(&second, None).await.unwrap().unwrap(), "1+0");
     node.reach("1+0").await;
     node.stop().await;
 }
@@ -118,13 +119,22 @@ async fn a_store_gains_parity_by_itself_and_gives_it_up_only_with_a_drain() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn six_disks_shrink_to_three_after_consent() {
     let node = Running::start(6, 1 << 30, None).await;
-    let refused = node.drain(&node.id_of(5), Consent::Absent).await;
+    let refused = node.drain(&node.id_of(5), None).await;
     assert!(matches!(refused, Err(Error::ConsentNeeded { .. })) && node.code() == "4+2", "{refused:?}");
     for (disk, code) in [(5, Some("2+2")), (4, None), (3, Some("1+2"))] {
-        assert_eq!(node.drain(&node.id_of(disk), Consent::LowerTolerance).await.unwrap().as_deref(), code);
+        assert_eq!(node.drain(&node.id_of(disk), Some(Consent::LowerTolerance)).await.unwrap().as_deref(), code);
     }
     node.reach("1+2").await;
     eventually("three disks have all slots", async || node.cluster.topology().emptied().len() == 3).await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_small_disk_does_not_limit_the_space_of_all() {
+    let node = Running::start(2, 64 << 30, None).await;
+    node.files.set_capacity(&disk_path(2), 1 << 30);
+    node.add(2).await;
+    node.keep("1+1").await;
     node.stop().await;
 }
 
@@ -173,7 +183,6 @@ async fn a_drive_gets_at_most_two_directories_beside_another_drive() {
     let files = SimFiles::new(1);
     ["/large", "/small"].iter().for_each(|drive| files.mount(drive.as_ref()));
     let paths = ["/small/1", "/large/1", "/large/2", "/large/3"].map(PathBuf::from);
-    paths.iter().for_each(|path| files.create_directories(path).unwrap());
     let env = Env { files: Arc::new(files.clone()), ..Env::real() };
     let open = async |count: usize| Cluster::open(&env, ClusterConfig::new(paths[..count].to_vec())).await;
     let is_refusal = |error: cluster::Error| error.to_string().contains("/large/3 are on one drive");

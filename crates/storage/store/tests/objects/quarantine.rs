@@ -165,3 +165,19 @@ async fn a_clone_deletes_nothing_until_the_original_has_been_silent_for_a_quaran
     assert_eq!(clone.counts(), (0, 2));
     assert_eq!(clone.node.maintenance.deletion_warnings().await.unwrap(), Vec::<String>::new());
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clone_that_removes_the_tier_leaves_it_to_the_original() {
+    let original = Tiered::start_with(config()).await;
+    original.fill(&["key"]).await;
+    let (tier, files) = (original.tier, original.node.stop().await);
+    let clone = Tiered::start_on(&tier, files.image(2)).await;
+    clone.node.store.tiers().claim().await.unwrap();
+    clone.set(CLASS, ClassRequest::Remove).await.unwrap();
+    clone.node.finish_rewriting().await;
+    let clone = clone.restart().await;
+    let original = Tiered::start_on(&tier, files).await;
+    clone.run_for(EPOCHS + 1).await;
+    assert_eq!((clone.node.cluster.topology().classes().pools.len(), clone.counts()), (1, (1, 1)));
+    assert!(original.node.get("key").await.is_ok());
+}

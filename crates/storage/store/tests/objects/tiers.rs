@@ -294,7 +294,7 @@ async fn a_copy_deletes_nothing_at_a_tier_until_it_claims_it() {
     assert_eq!(tiered.tier.objects().len(), 1);
 
     tiered.node.store.tiers().claim().await.unwrap();
-    tiered.settle().await;
+    assert_eq!(tiered.sweep(SweepMode::Delete).await.objects, 1);
     assert!(tiered.tier.objects().is_empty());
     assert_eq!(tiered.sweep(SweepMode::Delete).await.objects, 0);
 }

@@ -8,6 +8,7 @@ use super::routing::request_of;
 use super::session::Session;
 use crate::arguments::{AdminArguments, AdminCommand, DiskAction, NodeAction};
 use crate::dispatch::shell::consent;
+use crate::terminal::Consent;
 
 /// Returns whether `command` drains disks.
 pub(super) fn is_drain(command: &AdminCommand) -> bool {
@@ -20,12 +21,17 @@ pub(super) fn is_drain(command: &AdminCommand) -> bool {
 
 /// Sends the command, and repeats it after a confirmation if the server needs one.
 pub(super) async fn send(session: &Session, arguments: &AdminArguments) -> anyhow::Result<Value> {
-    match session.send_command(&arguments.command).await {
+    let send = |is_given| {
+        session.request_scan(request_of(&arguments.command).with_query(&DrainConsent { narrow_code: Some(is_given) }))
+    };
+    // A person is also asked before a return to a recent code.
+    let is_asked = Consent::on_terminal(arguments.yes) == Consent::Ask;
+    match if is_asked { send(false).await } else { session.send_command(&arguments.command).await } {
         Err(error) if needs_confirmation(&error) => eprintln!("{error}"),
         response => return response,
     }
     consent(arguments.yes).confirm("Change the erasure code, and drain?")?;
-    session.request_scan(request_of(&arguments.command).with_query(&DrainConsent { narrow_code: Some(true) })).await
+    send(true).await
 }
 
 /// Describes the new erasure code in the response to a drain, if it has one.

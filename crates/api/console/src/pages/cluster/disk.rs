@@ -168,7 +168,7 @@ pub(super) async fn confirm_drain(
         cluster.profile_follows && (1..shards).contains(&cluster.disks.iter().filter(stays).count())
     });
     let Some(Overview { profile, .. }) = too_wide else {
-        return request.confirm(question).map(|()| DrainConsent::default());
+        return request.confirm(question).map(|()| DrainConsent { narrow_code: Some(false) });
     };
     request.confirm(format!(
         "Too few disks remain for the erasure code {profile}. All data will be rewritten with a narrower code, which \

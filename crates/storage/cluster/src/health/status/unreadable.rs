@@ -1,14 +1,16 @@
 //! [`UnreadableObjects`]: objects that lack more shards than their parity, and whether they are lost.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use meta::Consensus;
+use meta::{Consensus, View};
 use placement::{DiskId, NodeId};
 use serde::Serialize;
 
 use super::words::{NAMED_MAX, count};
 use crate::cluster::Cluster;
 use crate::disks::Entry;
+use crate::disks::substitutes::with_substitutes;
 use crate::error::Result;
 use crate::membership::fleet::Fleet;
 use crate::topology::Topology;
@@ -60,21 +62,27 @@ impl Cluster {
     ///
     /// [`Error::Meta`](crate::Error::Meta).
     pub async fn absent_disks(&self, topology: &Topology) -> Result<BTreeMap<DiskId, String>> {
-        Ok(Fleet::read(self.consensus.read().await?.view.as_ref())?.absent_disks(topology))
+        self.absent_disks_in(self.consensus.read().await?.view, topology).await
     }
-}
 
-impl Fleet {
-    /// See [`Cluster::absent_disks`].
-    pub(crate) fn absent_disks(&self, topology: &Topology) -> BTreeMap<DiskId, String> {
-        let has_stand_ins = topology.pools().has_stand_ins();
-        let is_absent = |(node, id, entry): &(NodeId, DiskId, &Entry)| {
+    /// See [`Cluster::absent_disks`]. The disk of a metadata node counts only while it has handoff shards.
+    pub(crate) async fn absent_disks_in(
+        &self,
+        view: Arc<dyn View>,
+        topology: &Topology,
+    ) -> Result<BTreeMap<DiskId, String>> {
+        let fleet = Fleet::read(view.as_ref())?;
+        let is_absent = |(_, id, entry): &(NodeId, DiskId, &Entry)| {
             let is_responsive = topology.disks().get(id).is_some_and(|cluster_disk| cluster_disk.is_responsive());
-            !is_responsive && !entry.state.is_removed() && (has_stand_ins || self.nodes.stores_shards(*node))
+            !is_responsive && !entry.state.is_removed()
         };
+        let mut absent = Vec::from_iter(fleet.all_disks().filter(is_absent));
+        let stand_ins = absent.iter().filter(|(node, ..)| !fleet.nodes.stores_shards(*node)).map(|(_, id, _)| *id);
+        let stand_ins = with_substitutes(&self.env, view, Vec::from_iter(stand_ins)).await?;
+        absent.retain(|(node, id, _)| fleet.nodes.stores_shards(*node) || stand_ins.contains(id));
         let describe = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             (id, format!("disk {} of node {}", entry.path.display(), node.0))
         };
-        self.all_disks().filter(is_absent).map(describe).collect()
+        Ok(absent.into_iter().map(describe).collect())
     }
 }

@@ -17,6 +17,7 @@ use placement::PoolId;
 use super::Rewriter;
 use super::node_report::{NodeReports, Question};
 use crate::error::{Error, Result};
+use crate::gate::HELD;
 use crate::tier::{self, Backlog};
 
 /// Layouts on disks that are deleted in one step and freed in one command.
@@ -63,9 +64,9 @@ impl Rewriter {
     }
 
     /// Renews the markers, and deletes the layouts that are due at all tiers. A tier that fails does not hold up the
-    /// others. Returns the first failed deletion, as a phrase.
+    /// others. Returns the first failure, as a phrase.
     pub(super) async fn free_at_tiers(&self) -> Result<Option<String>> {
-        self.store().tiers().renew_markers().await?;
+        let unmarked = self.store().tiers().renew_markers().await?;
         let due = |(pool, backlog)| if let Backlog::Due(index) = backlog { Some((pool, index)) } else { None };
         let tiers = Vec::from_iter(self.store().tiers().backlogs().await?.into_iter().filter_map(due));
         let is_idle = tiers.is_empty() || self.store().gate().is_shut().await?;
@@ -89,7 +90,7 @@ impl Rewriter {
             state.undeletable_since.entry(pool).or_insert(now);
         }
         state.deletion_obstacle = failure.clone().or(wait);
-        Ok(failure)
+        Ok(failure.or(unmarked))
     }
 
     /// Returns whether `pool` is closed, and its tier has refused deletions for so long that it is probably gone.
@@ -101,36 +102,47 @@ impl Rewriter {
     }
 
     /// Deletes the listed layouts of one tier, and frees those that the tier confirms. Returns the last error of the
-    /// tier. It stops after a step in which every deletion has failed.
+    /// tier. It stops after a step in which every deletion has failed. A removed tier keeps the objects that another
+    /// store may need.
     async fn free_at_tier(&self, pool: PoolId, up_to: u64) -> Result<Option<Error>> {
         let Some(url) = self.classes().tier(pool).map(|tier| tier.url.clone()) else { return Ok(None) };
+        let is_open = self.classes().pool(pool).is_some_and(|pool| pool.state == PoolState::Open);
         let (mut after, mut failure, mut is_abandoned) = (None, None, false);
         loop {
             let read = move |view: &dyn View| query::deletions(view, pool, up_to, after, TIER_PAGE_SIZE);
             let page: Vec<(DeletionId, Segment)> = self.store().metadata().query(read).await?;
             let Some((last, _)) = page.last() else { return Ok(failure) };
-            let is_first = after.replace(*last).is_none();
-            let exchanged =
-                if is_first && !is_abandoned { self.store().tiers().exchange_markers(pool).await } else { Ok(()) };
-            let Ok(permit) = self.store().gate().permit_at_tier(&url).await? else { return Ok(failure) };
-            let mut freed = Vec::new();
-            if is_abandoned {
-                freed.extend(page.iter().map(|(id, _)| *id));
-            } else if let Err(error) = exchanged {
-                failure = Some(error);
-            } else {
-                let deletions: Vec<_> =
-                    page.iter().map(|(_, layout)| tier::delete(self.store().bodies(), &permit, layout)).collect();
-                for (deleted, (id, _)) in join_all(deletions).await.into_iter().zip(&page) {
-                    match deleted {
-                        Err(error) if !Bug::TierDeleteForgotten.is_injected() => failure = Some(error),
-                        _ => freed.push(*id),
-                    }
-                }
+            if self.store().gate().is_shut().await? {
+                return Ok(failure);
             }
+            let is_first = after.replace(*last).is_none();
+            if is_abandoned {
+                self.free(page.into_iter().map(|(id, _)| id).collect()).await?;
+                continue;
+            }
+            let checked = if is_first { self.store().tiers().check_markers(pool).await } else { Ok(()) };
+            let mut freed = Vec::new();
+            let is_shared = match (self.store().gate().permit_at_tier(&url).await?, checked) {
+                (Err(reason), _) => reason != HELD,
+                (Ok(_), Err(error)) => {
+                    failure = Some(error);
+                    false
+                }
+                (Ok(permit), Ok(())) => {
+                    let deletions: Vec<_> =
+                        page.iter().map(|(_, layout)| tier::delete(self.store().bodies(), &permit, layout)).collect();
+                    for (deleted, (id, _)) in join_all(deletions).await.into_iter().zip(&page) {
+                        match deleted {
+                            Err(error) if !Bug::TierDeleteForgotten.is_injected() => failure = Some(error),
+                            _ => freed.push(*id),
+                        }
+                    }
+                    false
+                }
+            };
             if !freed.is_empty() {
                 self.free(freed).await?;
-            } else if self.is_given_up(pool) {
+            } else if (is_shared && !is_open) || self.is_given_up(pool) {
                 let error = failure.take().map(|error| error.to_string());
                 tracing::warn!(error, "leaving unused objects at a removed tier, for `stonecrop admin class sweep`");
                 (after, is_abandoned) = (None, true);

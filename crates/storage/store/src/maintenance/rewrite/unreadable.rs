@@ -63,7 +63,9 @@ pub(super) fn responsive_disks(topology: &Topology) -> BTreeSet<DiskId> {
 /// Returns the reason why `layout` may become readable again, or `None` if one of its stripes has too few shards on all
 /// disks that are not known to be absent.
 async fn reason_to_wait(topology: &Topology, layout: &Segment, error: &Error) -> Option<String> {
-    let mut disks = topology.possible_holders().map(|(_, disk)| disk);
+    let is_named = |id| layout.exceptions.values().any(|exception| exception.overrides.values().any(|it| it == id));
+    let holders = topology.disks().iter().filter(|(id, _)| topology.stores_shards(**id) || is_named(*id));
+    let mut disks = holders.map(|(_, disk)| disk);
     if let Some(disk) = disks.find(|disk| matches!(disk.state().observed(), ObservedState::Unreachable { .. })) {
         return Some(format!("some data cannot be read while node {} does not respond", disk.node.0));
     }
