@@ -14,7 +14,7 @@ imagePullSecrets: []
 mode: distributed
 # Number of pods with the role all. It can be increased at any time. Before decreasing it, run `stonecrop admin node delete`.
 replicas: 4
-# Volumes per pod, and the erasure code as k+m (if empty, derived from the number of volumes). Do not change these
+# Volumes per pod, and the erasure code as k+m (if empty, it follows the number of volumes). Do not change these
 # values after installation. `stonecrop admin class set STANDARD --erasure K+M` changes the code of a running store.
 drivesPerNode: 1
 erasure: ""

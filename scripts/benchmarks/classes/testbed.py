@@ -96,8 +96,8 @@ class Bench:
         return quick if self.options.quick else full
 
     @contextlib.contextmanager
-    def store(self, profile: str, disks: int = 6, binary: str | None = None) -> Iterator[Store]:
-        with stores.store(self.options, "--erasure", profile, disks=disks, binary=binary) as started:
+    def store(self, profile: str, *flags: str, disks: int = 6, binary: str | None = None) -> Iterator[Store]:
+        with stores.store(self.options, "--erasure", profile, *flags, disks=disks, binary=binary) as started:
             yield Store(started.server)
 
     @contextlib.contextmanager

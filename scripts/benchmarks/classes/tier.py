@@ -50,7 +50,7 @@ def sweep_figure(bench: Bench, store: Store, remote: Store, flags: list[str]) ->
 def tier(bench: Bench) -> Iterator[Figure]:
     """a tier after 100 kills, `class remove` and `class sweep`"""
     kills, dice, objects = bench.scaled(100, 10), random.Random(1), {}
-    with bench.store("2+1", disks=3) as store, bench.store("1+0", disks=1) as remote:
+    with bench.store("2+1", "--quarantine", "0", disks=3) as store, bench.store("1+0", disks=1) as remote:
         credentials = store.server.root / "tier.toml"
         credentials.write_text(f'access_key = "{ACCESS_KEY}"\nsecret_key = "{SECRET_KEY}"\n')
         flags = ["--tier", f"{remote.server.endpoint}/{BUCKET}/tier", "--credentials-file", str(credentials)]

@@ -40,9 +40,22 @@ def test_an_empty_cluster_gets_a_code_that_tolerates_a_node_when_its_third_node_
     check_objects(s3, put_objects(s3, 2, SIZE))
 
 
+def test_three_nodes_shrink_to_one_without_naming_a_code(make_server):
+    first = start_first(make_server, 1)
+    objects = put_objects(first.client(), 2, SIZE)
+    start_with_token(make_server, first, 1)
+    operator = Operator(first)
+    wait_until(lambda: operator.codes() == ["1+2"], what="the rewrite")
+    assert "1+2 (follows the hardware)" in operator("admin", "info")
+    assert "the erasure code is now 1+1" in operator("admin", "node", "delete", "3", "--yes", "--wait")
+    operator("admin", "node", "delete", "2", "--wait")
+    assert operator.codes()[0] == "1+0"
+    check_objects(first.client(**SDK_RETRIES), objects)
+
+
 @pytest.mark.nightly
-def test_a_grown_store_keeps_its_code_and_names_the_command_that_lets_it_lose_a_node(make_server):
-    first = start_first(make_server, 6)
+def test_a_grown_store_keeps_its_pinned_code_and_names_the_command_that_lets_it_lose_a_node(make_server):
+    first = start_first(make_server, 6, "--erasure", "4+2")
     objects = put_objects(first.client(), 2, SIZE)
     _, second, _ = start_with_token(make_server, first, 2)
     operator, command = Operator(second), "stonecrop admin class set STANDARD --erasure 3+2"

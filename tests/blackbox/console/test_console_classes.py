@@ -20,7 +20,7 @@ def preview(tab, button, fields=None):
 
 
 def test_a_store_without_parity_gains_it_by_the_suggestion(make_server, open_tab):
-    server = make_server().start()
+    server = make_server(flags=["--erasure", "1+0"]).start()
     fill(server)
     assert admin(server.admin_port, "disk", "add", "1", str(server.root / "second")).returncode == 0
     assert admin(server.admin_port, "rebalance", "pause").returncode == 0
@@ -48,7 +48,7 @@ def test_a_store_without_parity_gains_it_by_the_suggestion(make_server, open_tab
 
 @pytest.mark.nightly
 def test_a_class_uses_labelled_disks_then_a_tier_and_is_removed(make_server, open_tab):
-    server, cold = make_server(disks=3, flags=["--erasure", "2+1"]).start(), make_server().start()
+    server, cold = make_server(disks=3, flags=["--erasure", "2+1", "--quarantine", "0"]).start(), make_server().start()
     cold.client().create_bucket(Bucket="cold")
     tab = open_tab(server).log_in()
     for disk in ["disk1", "disk2"]:

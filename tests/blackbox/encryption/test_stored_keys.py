@@ -20,7 +20,7 @@ def test_a_node_that_moves_to_a_new_disk_keeps_its_keys(make_server):
     write_secret(s3_client(server.endpoint, *keys))
     as_root = dict(zip(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"], keys))
     [disk] = json.loads(run(server, "admin", "info", "--json", **as_root))["disks"]
-    assert "no parity" in run(server, "admin", "disk", "add", 1, new, **as_root)
+    run(server, "admin", "disk", "add", 1, new, **as_root)
     run(server, "admin", "disk", "drain", disk["id"], "--wait", **as_root)
     assert "removed and erased" in run(server, "admin", "disk", "remove", disk["id"], **as_root)
     assert not any(keys[1].encode() in path.read_bytes() for path in old.rglob("*") if path.is_file())

@@ -46,6 +46,7 @@ TABLE = [
     (("server", "--admin-address", "on", "d"), {}, WRONG_USE, ["--admin-address", "or `off`"]),
     (("server", "--region", "a b", "d"), {}, WRONG_USE, ["--region takes 1 to 64 letters, digits and dashes"]),
     (("server", "--domain", "a b", "d"), {}, WRONG_USE, ["--domain takes a DNS name"]),
+    (("server", "--quarantine", "7", "d"), {}, WRONG_USE, ["--quarantine takes 0, or a duration"]),
     (("server", "--scrub-days", "0", "d"), {}, WRONG_USE, ["--scrub-days takes 1 to 365; got 0"]),
     (("server", "--body-memory-mib", "1", "d"), {}, WRONG_USE, ["--body-memory-mib takes 32 to 65536; got 1"]),
     (("server", "--log-format", "xml", "d"), {}, WRONG_USE, ["possible values: text, json"]),

@@ -269,7 +269,7 @@ def test_the_used_size_counts_once_what_only_forks_share(make_server, tmp_path):
 
 @pytest.mark.nightly
 def test_the_console_asks_before_a_store_without_parity_takes_a_disk(make_server, open_tab):
-    server = make_server().start()
+    server = make_server(flags=["--erasure", "1+0"]).start()
     tab = open_tab(server).log_in()
     tab.go("node", node=1)
     tab.press("Add a disk")

@@ -93,6 +93,14 @@ def test_a_lower_tolerance_needs_confirmation(mounted):
     check_objects(server.client(), objects)
 
 
+def test_a_pinned_code_follows_the_hardware_after_auto(make_server):
+    operator = Operator(make_server(disks=2, flags=["--erasure", "1+0"]).start())
+    assert "follows the hardware" in operator("admin", "class", "set", "STANDARD", "--erasure", "auto")
+    wait_until(lambda: operator.codes() == ["1+1"], what="the new code")
+    assert "no longer follows" in operator("admin", "class", "set", "STANDARD", "--erasure", "1+1")
+    assert not operator.overview()["profile_follows"]
+
+
 def test_the_suggested_command_is_shown_until_it_is_run(make_server):
     server = make_server(flags=["--erasure", "1+0"]).start()
     operator, command = Operator(server), "stonecrop admin class set STANDARD --erasure 1+1"

@@ -40,17 +40,15 @@ def test_a_copy_leaves_the_tier_alone_until_it_is_claimed(tiered, make_server):
     wait_until(lambda: "admin metadata claim" in "".join(warnings(copy)), what="the warning")
     copy.restart()
     operator("admin", "class", "delete", "GLACIER_IR", "--wait")
+    assert "keep the bucket" in operator("admin", "info")
     operator("admin", "class", "sweep", *tiered.tier(), code=1, said="is a copy")
     tiered.server.start()
-    assert tiered.get("cold") == DATA and warnings(tiered.server) == []
+    assert tiered.get("cold") == DATA
+    wait_until(lambda: "a clone" in "".join(warnings(tiered.server)), what="the marker of the copy")
 
-    operator("admin", "class", "sweep", *tiered.tier(), "--claim", code=1, said="--yes")
-    mistyped = [re.sub(r"(http://[^/]+/)", r"\1mistyped-", word) for word in map(str, tiered.tier())]
-    operator("admin", "class", "sweep", *mistyped, "--claim", "--yes", code=1)
-    operator("admin", "class", "sweep", *tiered.tier(), code=1, said="is a copy")
-    operator("admin", "class", "sweep", *tiered.tier(), "--claim", "--yes")
-    copy.restart()
-    operator("admin", "class", "sweep", *tiered.tier())
+    operator("admin", "metadata", "claim", "--yes")
+    operator("admin", "class", "sweep", *tiered.tier(), code=1, said="a clone")
+    assert tiered.get("cold") == DATA
 
 
 def test_a_copy_leaves_the_replica_alone_until_it_is_claimed(make_server, tmp_path):

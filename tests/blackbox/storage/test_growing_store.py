@@ -51,9 +51,9 @@ class GrowingStore:
 
     def add_disks(self):
         for disk in self.spare_disks:
-            self.operator("admin", "disk", "add", "1", str(disk), "--yes")
+            self.operator("admin", "disk", "add", "1", str(disk))
             self.first.disks.append(disk)
-        self.operator.set_class("STANDARD", "--erasure", "4+2", "--wait")
+        wait_until(lambda: self.operator.codes() == ["4+2"], what="the rewrite")
 
     def add_nodes(self):
         address = f"127.0.0.1:{free_port()}"
@@ -67,8 +67,7 @@ class GrowingStore:
             node.flags = flags
             self.nodes.append(node)
         wait_until(lambda: len(self.operator.overview()["disks"]) == 10, what="the new disks")
-        self.operator.set_class("STANDARD", "--erasure", "3+2", "--wait")
-        assert self.operator.codes() == ["3+2"]
+        wait_until(lambda: self.operator.codes() == ["3+2"], what="the rewrite")
 
     def tolerance(self):
         """Waits until all data is in place, and returns the losses that the health status then allows."""

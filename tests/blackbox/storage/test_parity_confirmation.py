@@ -1,4 +1,4 @@
-"""A store without parity asks before it takes more disks."""
+"""A store whose pinned code has no parity asks before it takes more disks."""
 
 import os
 import subprocess
@@ -9,6 +9,7 @@ from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, free_port, 
 from support.terminal import Session
 
 WARNING = "This store has no parity"
+PINNED = ("--erasure", "1+0")
 
 
 def environment(server):
@@ -18,8 +19,9 @@ def environment(server):
 @pytest.fixture
 def grown(make_server):
     """A stopped store of one disk, whose next start names a second directory."""
-    server = make_server().start()
+    server = make_server(flags=[*PINNED]).start()
     server.stop()
+    server.flags = []
     server.disks.append(server.root / "disk2")
     return server
 
@@ -40,7 +42,7 @@ def test_a_confirmed_start_adds_the_directory(grown, answer, flags):
 
 
 def test_a_terminal_is_asked_before_a_disk_is_added(make_server, tmp_path):
-    server = make_server().start()
+    server = make_server(flags=[*PINNED]).start()
     command = [binary(), "admin", "--endpoint", server.endpoint, "disk", "add", "1", tmp_path / "added"]
     variables = {"PATH": os.environ["PATH"], "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
     assert "[y/N]" in Session(command, env=variables).finish(1)
@@ -59,6 +61,6 @@ def test_a_join_token_needs_a_node_address(make_server):
 
 
 def test_a_join_token_comes_with_the_warning(make_server):
-    server = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", "--init"]).start()
+    server = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", "--init", *PINNED]).start()
     done = admin(server.admin_port, "token")
     assert done.returncode == 0 and WARNING in done.stderr.decode() and WARNING not in done.stdout.decode()

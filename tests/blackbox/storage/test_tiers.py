@@ -21,7 +21,7 @@ CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
 def tiered(make_server, tmp_path):
     remote = old_store.start(tmp_path / "remote")
     try:
-        yield Tiered(make_server(flags=["--lifecycle-day", "5"]).start(), remote, tmp_path)
+        yield Tiered(make_server(flags=["--lifecycle-day", "5", "--quarantine", "0"]).start(), remote, tmp_path)
     finally:
         remote.kill()
 

@@ -43,7 +43,9 @@ class Tiered:
         return refused(self.get, key)[0]
 
     def remote_keys(self):
-        return [entry["Key"] for entry in self.cold.list_objects_v2(Bucket="cold").get("Contents", [])]
+        """The keys at the tier, without the markers."""
+        keys = [entry["Key"] for entry in self.cold.list_objects_v2(Bucket="cold").get("Contents", [])]
+        return [key for key in keys if "/-owner/" not in key]
 
     def classes(self):
         return json.loads(self.run("admin", "class", "list", "--json"))

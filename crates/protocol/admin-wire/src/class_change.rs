@@ -17,7 +17,8 @@ pub const AUTO_ERASURE: &str = "auto";
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewClass {
-    /// The erasure code, as data and parity shards, such as `4+2`. It pins the code of `STANDARD`, and `auto` unpins it.
+    /// The erasure code, as data and parity shards, such as `4+2`. It pins the code of `STANDARD`, and `auto`
+    /// unpins it.
     pub erasure: Option<String>,
     /// The kind of disks to use, such as `hdd`, or `any` for all disks.
     pub disk_kind: Option<String>,

@@ -71,9 +71,11 @@ pub struct Overview {
 }
 
 impl Overview {
-    /// Returns whether `STANDARD` has no parity, and gets none from further disks.
+    /// Returns whether `STANDARD` has no parity, and gets none from another disk: its code is pinned, or the data
+    /// fills over 80% of the space, so that a mirror may not fit.
     pub fn stays_without_parity(&self) -> bool {
-        !self.profile_follows && self.profile.ends_with("+0")
+        let is_full = self.capacity.as_ref().is_some_and(|space| space.available < space.used / 4);
+        self.profile.ends_with("+0") && (!self.profile_follows || is_full)
     }
 
     /// Returns the reason why the remaining work of repair or rebalancing is null, as a phrase.

@@ -250,7 +250,7 @@ impl Controller {
                 self.silent_disks.get(&id).is_some_and(|since| self.absence_max <= now.saturating_sub(*since));
             if expired && !irreplaceable.contains(&id) {
                 let is_drain = fleet.state(node, entry, down).is_draining();
-                units.entry((node, Some(id).filter(|_| !down.contains(&node)), is_drain)).or_default().insert(id);
+                units.entry((node, (!down.contains(&node)).then_some(id), is_drain)).or_default().insert(id);
             }
         }
         let (mut obstacle, mut lost) = (None, BTreeSet::new());

@@ -29,7 +29,7 @@ pub struct DiskUsage {
     pub live: u64,
     /// Deleted data, padding, and the closed segments of the metadata log.
     pub reclaimable: u64,
-    /// The part of `live` in orphaned shards that wait for the end of their quarantine. It follows the report of a call.
+    /// The part of `live` in orphans that wait for the end of their quarantine. It is sent after the report.
     #[serde(skip)]
     pub spared: u64,
 }

@@ -14,9 +14,9 @@ const END: u64 = 120;
 /// A mistake in the use of the record.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Planted {
-    NoMarkerAtStart,
-    NoRenewal,
-    NoListingBeforeDeletion,
+    SilentStart,
+    SameName,
+    BlindDeletion,
 }
 
 #[derive(Clone, Default)]
@@ -69,8 +69,8 @@ fn run(seed: u64, planted: Option<Planted>) -> std::result::Result<(), &'static 
             }
             (store.epoch, store.index, store.seen_at) = (store.epoch + 1, store.index + 1, now);
             let is_renewed = store.epoch.is_multiple_of(DAY);
-            if is_renewed || (!has_run && planted != Some(Planted::NoMarkerAtStart)) {
-                store.name = if has_run && planted == Some(Planted::NoRenewal) { store.name } else { random() };
+            if is_renewed || (!has_run && planted != Some(Planted::SilentStart)) {
+                store.name = if has_run && planted == Some(Planted::SameName) { store.name } else { random() };
                 store.markers.renew(store.name, (store.epoch, store.index - 1), WEEK);
                 store.exchange(&mut bucket, keeps_markers);
             }
@@ -80,7 +80,7 @@ fn run(seed: u64, planted: Option<Planted>) -> std::result::Result<(), &'static 
             if is_busy && random() % 3 == 0 {
                 store.listed.extend(store.objects.pop_first().map(|object| (store.index, object)));
             }
-            if planted != Some(Planted::NoListingBeforeDeletion) && !store.clone().take_due().is_empty() {
+            if planted != Some(Planted::BlindDeletion) && !store.clone().take_due().is_empty() {
                 store.exchange(&mut bucket, keeps_markers);
             }
             let deleted = store.take_due();
@@ -110,7 +110,7 @@ fn no_store_deletes_what_a_recent_one_needs_and_the_last_one_deletes_again() {
 
 #[test]
 fn the_histories_find_each_planted_mistake() {
-    for planted in [Planted::NoMarkerAtStart, Planted::NoRenewal, Planted::NoListingBeforeDeletion] {
+    for planted in [Planted::SilentStart, Planted::SameName, Planted::BlindDeletion] {
         assert!((0..20_000).any(|seed| run(seed, Some(planted)).is_err()), "{planted:?}");
     }
 }

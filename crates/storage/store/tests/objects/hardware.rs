@@ -201,8 +201,8 @@ async fn a_drive_gets_at_most_two_directories_beside_another_drive() {
 async fn a_dead_disk_is_rebuilt_only_once_its_shards_fit() {
     let node = Running::start(3, 96 << 20, Some("1+1")).await;
     for number in 0.. {
-        let capacity = node.cluster.shard_capacity().await;
-        if capacity.available < capacity.used / 3 {
+        let spaces = node.cluster.file_system_space().await;
+        if spaces.iter().map(|space| 2 * space.free).sum::<u64>() < spaces.iter().map(|space| space.live).sum() {
             break;
         }
         put(&node.store, &format!("key-{number}"), vec![1; 1 << 20]).await.unwrap();

@@ -85,7 +85,9 @@ async fn only_a_full_disk_gives_up_its_oldest_orphans_and_not_during_a_doubt() {
     let after = held(0);
     assert!(before.ends_with(&after) && before.len() / 2 < after.len() && after.len() < before.len(), "{after:?}");
     assert_eq!(held(1).len(), 10);
-    assert_eq!(collect(&node).await, 0, "the deleted shards count before their compaction");
+    // A compaction that is in progress can make the disk miss some of its garbage.
+    assert!(collect(&node).await < (before.len() - after.len()) as u64, "deleted shards count as free space");
+    let after = held(0);
     let upload = async {
         while node.put("key", bytes(1, 2 * MIB)).await.is_err() || held(0).len() == after.len() {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;

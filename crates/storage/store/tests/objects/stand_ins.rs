@@ -1,7 +1,5 @@
 //! Two servers with one disk each and a metadata node accept writes while a server is down (I36).
 
-use std::time::Duration;
-
 use cluster::{NodeCommand, Role};
 
 use crate::hardware::eventually;
@@ -10,8 +8,7 @@ use crate::node::{Node, bytes};
 
 /// Returns the cluster after the second server has failed.
 async fn without_a_server() -> World {
-    let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("1+1", Node::config()) };
-    let mut world = World::start(settings, 2, 1).await;
+    let mut world = World::start(Settings::new("1+1", Node::config()), 2, 1).await;
     world.join_as(Role::Metadata, 1).await;
     let tolerance = || world.members[0].store.health_status().tolerance;
     eventually("writes tolerate the loss of a node", async || tolerance().writes.is_some_and(|it| it.nodes == 1)).await;
@@ -35,13 +32,15 @@ async fn a_metadata_node_keeps_the_second_copy_until_a_server_can_take_it() {
     world.join(1).await;
     world.members[0].cluster.command_node(2, NodeCommand::Remove).await.unwrap();
     eventually("the shards have left the metadata node", async || {
-        world.members[2].maintenance.rebuilder().run().await.unwrap();
-        world.members[2].maintenance.handoffs().run().await.unwrap();
+        for member in &world.members {
+            member.maintenance.rebuilder().run().await.unwrap();
+            member.maintenance.handoffs().run().await.unwrap();
+        }
         world.delete_orphans().await;
         world.members[1].shard_count() == 0
     })
     .await;
-    assert_eq!(world.members[2].shard_count(), world.members[0].shard_count());
+    assert!([0, 2].iter().all(|server| 5 <= world.members[*server].shard_count()), "each server has all five stripes");
     world.close().await;
 }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::classes::needs_confirmation;
 use super::routing::request_of;
-use super::session::Session;
+use super::session::{Rejected, Session};
 use crate::arguments::{AdminArguments, AdminCommand, DiskAction, NodeAction};
 use crate::dispatch::shell::consent;
 use crate::terminal::Consent;
@@ -27,7 +27,7 @@ pub(super) async fn send(session: &Session, arguments: &AdminArguments) -> anyho
     // A person is also asked before a return to a recent code.
     let is_asked = Consent::on_terminal(arguments.yes) == Consent::Ask;
     match if is_asked { send(false).await } else { session.send_command(&arguments.command).await } {
-        Err(error) if needs_confirmation(&error) => eprintln!("{error}"),
+        Err(error) if needs_confirmation(&error) => eprintln!("{}", error.downcast::<Rejected>()?.reason),
         response => return response,
     }
     consent(arguments.yes).confirm("Change the erasure code, and drain?")?;

@@ -1,6 +1,9 @@
-//! Asks for confirmation before a store whose pinned code has no parity takes another disk.
+//! Asks for confirmation before a store that stays without parity takes another disk.
+
+use admin_wire::cluster::Overview;
 
 use super::session::Session;
+use super::text::read;
 use crate::arguments::{AdminCommand, Watch};
 use crate::terminal::Consent;
 
@@ -12,9 +15,7 @@ pub(super) async fn confirm_another_disk(session: &Session, yes: bool, question:
     }
     // Skip the prompt if the status request fails. Such a server also rejects the new disk, with a more useful message.
     let Ok(overview) = session.send_command(&AdminCommand::Info(Watch { watch: None })).await else { return Ok(()) };
-    if overview["profile_follows"] == true
-        || !overview["profile"].as_str().is_some_and(|profile| profile.ends_with("+0"))
-    {
+    if !read::<Overview>(&overview).is_ok_and(|seen| seen.stays_without_parity()) {
         return Ok(());
     }
     let warning = session.hooks.no_parity_warning;

@@ -44,7 +44,7 @@ pub(super) struct Rejected {
     pub(super) status: StatusCode,
     /// The error code. Release 0.1 and proxies send none.
     pub(super) code: Option<Code>,
-    reason: String,
+    pub(super) reason: String,
 }
 
 impl Rejected {

@@ -1,6 +1,6 @@
 //! Checks the values whose syntax the server's crates define, so that a malformed one is a usage error.
 
-use admin_wire::class_change::ANY_DISK;
+use admin_wire::class_change::{ANY_DISK, AUTO_ERASURE};
 use anyhow::anyhow;
 
 use crate::arguments::{AdminCommand, ClassAction, ClassSettings, DiskAction};
@@ -11,7 +11,8 @@ use crate::hooks::{ServerHooks, SyntaxCheck};
 pub(super) fn check(hooks: &ServerHooks, command: &AdminCommand) -> anyhow::Result<()> {
     match command {
         AdminCommand::Class(ClassAction::Set { settings: ClassSettings { erasure, disks, tier, .. }, .. }) => {
-            check_value("invalid --erasure", erasure.as_ref(), hooks.check_erasure)?;
+            let code = erasure.as_ref().filter(|text| !text.eq_ignore_ascii_case(AUTO_ERASURE));
+            check_value("invalid --erasure", code, hooks.check_erasure)?;
             check_value("invalid --disks", disks.as_ref().filter(|kind| *kind != ANY_DISK), hooks.check_disk_kind)?;
             check_value("invalid --tier", tier.as_ref(), hooks.check_tier_url)
         }

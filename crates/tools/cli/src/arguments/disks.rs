@@ -38,7 +38,7 @@ pub(crate) enum DiskAction {
         /// Set the kind of the disk, such as ssd or hdd [default: the kind that the kernel reports].
         #[arg(long, value_name = "KIND")]
         kind: Option<String>,
-        /// Add the disk without a prompt. The prompt appears only on a terminal, if the pinned erasure code has no parity.
+        /// Add the disk without a prompt. The prompt appears only on a terminal, if the store stays without parity.
         #[arg(long, short)]
         yes: bool,
 

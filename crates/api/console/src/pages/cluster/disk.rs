@@ -144,7 +144,7 @@ fn steps(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Html {
     }
 }
 
-/// Asks for confirmation before a store whose pinned code has no parity takes more disks.
+/// Asks for confirmation before a store that stays without parity takes more disks.
 pub(super) fn confirm_more_disks(request: &PageRequest, cluster: &Overview, question: &str) -> Result<()> {
     if !cluster.stays_without_parity() {
         return Ok(());
