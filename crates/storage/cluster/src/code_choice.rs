@@ -19,7 +19,7 @@ use crate::pools::Pools;
 /// Name of the document that holds the [`CodeChoice`].
 const CODE_CHOICE: &str = "cluster/code-choice";
 
-/// Who chooses the code.
+/// The origin of the erasure code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Chooser {
     /// The operator has pinned the code.

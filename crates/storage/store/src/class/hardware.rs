@@ -42,7 +42,7 @@ const COSTLIER_FILL_PERCENT_MAX: u64 = 75;
 const USABLE_PERCENT_MIN: u64 = 30;
 const FIRST_USABLE_PERCENT_MIN: u64 = 10;
 
-/// What a code is chosen for.
+/// The disks and nodes that determine the erasure code.
 #[derive(PartialEq)]
 struct Hardware {
     /// The open pool of `STANDARD`. The quiet time also follows each change of the class.
