@@ -34,6 +34,7 @@ mod observers;
 mod operators;
 mod rate_limits;
 mod recover;
+mod recover_copy;
 mod serve;
 mod service_reports;
 mod signals;

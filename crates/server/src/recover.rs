@@ -18,7 +18,13 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     crate::logging::start(None, "error")?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
-    let recovered = runtime.block_on(recover(&env::Env::real().with_disk_deadlines(), arguments));
+    let env = env::Env::real().with_disk_deadlines();
+    if let Some(copy) = &arguments.from_copy {
+        let recovered = runtime.block_on(crate::recover_copy::run(&env, copy, arguments));
+        runtime.shutdown_background();
+        return recovered.map(|()| ExitCode::SUCCESS);
+    }
+    let recovered = runtime.block_on(recover(&env, arguments));
     // Dropping the runtime would wait for a thread that opens a hung disk.
     runtime.shutdown_background();
     let (log_state, proof) = recovered?;

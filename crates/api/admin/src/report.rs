@@ -89,7 +89,7 @@ fn unreadable(objects: UnreadableObjects) -> Option<Unreadable> {
 }
 
 fn node(node: NodeOverview) -> Node {
-    let NodeOverview { id, address, rack, role, votes, state, clock_offset_seconds, metadata } = node;
+    let NodeOverview { id, address, rack, role, votes, state, clock_offset_seconds, metadata, has_copy } = node;
     let metadata = metadata.map(|report| NodeMetadata {
         bytes: report.stored_bytes,
         free_bytes: report.spare_bytes,
@@ -97,7 +97,7 @@ fn node(node: NodeOverview) -> Node {
         seek_bound: report.is_seek_bound,
     });
     let role = Some(role.name().to_owned().into());
-    Node { id, address, rack, role, votes, state: state.to_owned().into(), clock_offset_seconds, metadata }
+    Node { id, address, rack, role, votes, state: state.to_owned().into(), clock_offset_seconds, metadata, has_copy }
 }
 
 fn heal_progress(report: &HealReport) -> Progress {

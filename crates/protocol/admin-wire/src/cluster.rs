@@ -208,6 +208,9 @@ pub struct Node {
     pub clock_offset_seconds: Option<i64>,
     /// The condition of the node's metadata. Null if the node does not respond. Not reported by releases up to 0.6.1.
     pub metadata: Option<NodeMetadata>,
+    /// Whether this is a storage node with a recent copy of the metadata. Not reported by releases up to 0.8.
+    #[serde(default)]
+    pub has_copy: bool,
 }
 
 impl Node {
@@ -216,7 +219,7 @@ impl Node {
         self.role != Some(NodeRole::Metadata)
     }
 
-    /// Returns whether the node has a copy of the metadata, and serves clients.
+    /// Returns whether the node has the current metadata, and serves clients.
     pub fn stores_metadata(&self) -> bool {
         self.role != Some(NodeRole::Storage)
     }

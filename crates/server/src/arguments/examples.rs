@@ -19,7 +19,14 @@ const EXAMPLES: &[(&str, &[&str])] = &[
         ],
     ),
     ("fsck", &["fsck /mnt/disk1 /mnt/disk2", "fsck --json ./data"]),
-    ("recover", &["recover /mnt/disk1 /mnt/disk2", "recover --take-over /mnt/disk1 /mnt/disk2"]),
+    (
+        "recover",
+        &[
+            "recover /mnt/disk1 /mnt/disk2",
+            "recover --take-over /mnt/disk1 /mnt/disk2",
+            "recover --from-copy ./meta-copy /mnt/ssd",
+        ],
+    ),
     ("minio-volume", &["minio-volume check /data", "minio-volume free"]),
     ("minio-volume check", &["minio-volume check /data", "minio-volume check --json /mnt/disk{1...4}"]),
     ("minio-volume keep", &["minio-volume keep minio /data", "minio-volume keep stonecrop /mnt/disk{1...4}"]),

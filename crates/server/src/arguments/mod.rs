@@ -132,9 +132,16 @@ pub(crate) struct FsckArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RecoverArguments {
-    /// All storage directories of the node.
-    #[arg(value_name = "DISK", required = true)]
+    /// All storage directories of the node. With --from-copy, the empty directories of the new node.
+    #[arg(value_name = "DISK", required_unless_present = "from_copy")]
     pub(crate) disks: Vec<PathBuf>,
+
+    /// Make a metadata node from a storage node's copy of the metadata. Writes since the copy are lost.
+    ///
+    /// Use this only if all metadata nodes are permanently lost. DIR is a directory `meta-copy` of a storage node, and is
+    /// not changed. Without DISK, only the position and the time of the copy are printed.
+    #[arg(long, value_name = "DIR", conflicts_with = "take_over")]
+    pub(crate) from_copy: Option<PathBuf>,
 
     /// Make this node the cluster's only Raft voter from its next start. Writes that its Raft log lacks are lost.
     ///

@@ -128,6 +128,8 @@ impl Participant {
         // Until the renewal, a new token salt locks out a holder of the former secret and of a disk.
         let is_exposed = is_new || matches!(renewal, Renewal::Deferred | Renewal::Due);
         let sessions_ended = sealing_key_replaced || (is_exposed && self.directory.end_sessions().await.is_ok());
+        let context = "the root secret was rotated, but keep the former one, which a recovery from a copy would need";
+        self.keyring.cluster.await_copies().await.context(context)?;
         Ok(Rotation { nodes, sealing_key_replaced, sessions_ended })
     }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, Entry, LocalMetadata, NodeConfig, StoppedNode};
+use cluster::{Cluster, ClusterConfig, Entry, LocalMetadata, MetadataCopy, NodeConfig, StoppedNode};
 use encryption::{EnvelopeConfig, Envelopes, MasterKey};
 use env::{Buffers, Env, Files, OpenMode, Pace, SeededEntropy, SimFiles, SimSpawn, Watchdog};
 use meta_engine::MetaConfig;
@@ -34,6 +34,9 @@ const SPACE: u64 = 1 << 50;
 
 /// The size of the file that fills a crowded disk.
 const BALLAST_SIZE: u64 = 32 << 20;
+
+/// The directory to which the operator brings the copies of storage nodes.
+pub(super) const BROUGHT_COPIES: &str = "/copies";
 
 /// The initial port for traffic between nodes.
 const PORT: u16 = 7000;
@@ -364,7 +367,7 @@ impl Machine {
             env.clock.sleep(ROLE_INTERVAL).await;
         };
         if self.takes_over.swap(false, Ordering::Relaxed)
-            && let Err(error) = StoppedNode::take_over(&env, (0..self.disk_count).map(disk_path).collect(), None).await
+            && let Err(error) = self.take_over(&env).await
         {
             return error.into();
         }
@@ -415,6 +418,22 @@ impl Machine {
                 Some(visit) = visits.recv() => drop(env.spawn.task("request", visit(node.clone()))),
             }
         }
+    }
+
+    /// Makes the machine the only voter, from the newest of the copies that were brought to it, if there are any.
+    async fn take_over(&self, env: &Env) -> cluster::Result<()> {
+        let (disks, mut copies) = ((0..self.disk_count).map(disk_path).collect(), Vec::new());
+        for name in env.files.list(Path::new(BROUGHT_COPIES)).unwrap_or_default() {
+            copies.extend(MetadataCopy::open(env, Path::new(BROUGHT_COPIES).join(name)).await.ok());
+        }
+        let outcome = match copies.iter().max_by_key(|copy| copy.position) {
+            Some(newest) => newest.restore(env, disks).await,
+            None => StoppedNode::take_over(env, disks, None).await,
+        };
+        for copy in copies {
+            copy.close().await;
+        }
+        outcome
     }
 
     fn env(&self) -> Env {

@@ -23,6 +23,7 @@ use crate::health::metadata::MetadataReport;
 use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, Nodes};
 use crate::membership::voters::{Candidate, choose_voters, has_space_for_vote};
+use crate::metadata_copies::{self, copied_up_to};
 use crate::pools::{Pools, is_of_kind};
 use crate::raft::RaftConsensus;
 use crate::rebuild_priority::{RebuildRoom, early_replacements};
@@ -52,6 +53,8 @@ pub(crate) struct Controller {
     pub(crate) silent_nodes: BTreeMap<NodeId, Duration>,
     /// When a scan last found handoff shards on each leaving node, on the monotonic clock.
     pub(crate) needed_at: BTreeMap<NodeId, Duration>,
+    /// The log index from which nothing has referenced the disks of each leaving node.
+    pub(crate) unused_from: BTreeMap<NodeId, u64>,
     /// The last log index at the time when the pending change of the voters became necessary.
     pub(crate) change_index: Option<u64>,
 }
@@ -77,6 +80,7 @@ impl Controller {
                 job.stand_by();
                 self.silent_disks.clear();
                 self.silent_nodes.clear();
+                self.unused_from.clear();
                 self.change_index = None;
             }
             tokio::select! {
@@ -123,6 +127,10 @@ impl Controller {
                 return Ok(None);
             }
         }
+        let consensus: Arc<dyn Consensus> = self.consensus.clone();
+        let (now, delay_max) = (self.env.clock.monotonic(), self.absence_max.min(metadata_copies::DELAY_MAX));
+        let is_silent = |node| self.silent_nodes.get(&node).is_some_and(|since| *since + delay_max <= now);
+        metadata_copies::remove_absent(&consensus, view.as_ref(), &fleet.nodes, is_silent).await?;
         let obstacle = self.declare_lost(&fleet, &pools, &down).await?;
         for (table, settings, _) in pools.on_disks() {
             self.plan(table.pool(), settings, &down).await?;
@@ -317,6 +325,8 @@ impl Controller {
     /// respond. Shards on the other disks count as lost, and are rebuilt. If a group cannot be rebuilt, the node stays
     /// until those disks return or an operator gives them up.
     async fn is_needed(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>, node: NodeId) -> Result<bool> {
+        let (consensus, unused_from): (Arc<dyn Consensus>, _) =
+            (self.consensus.clone(), self.unused_from.remove(&node));
         let disks = || fleet.rosters.get(&node).into_iter().flat_map(|roster| &roster.disks);
         if 0 < self.tables.slots_of(&disks().map(|(id, _)| *id).collect()).await? {
             return Ok(true);
@@ -335,6 +345,12 @@ impl Controller {
         if there.is_empty() || self.needed_at.get(&node).is_some_and(is_recent) {
             return Ok(!there.is_empty());
         }
+        if let Some(index) = unused_from
+            && copied_up_to(&consensus, index).await? < index
+        {
+            self.unused_from.insert(node, index);
+            return Ok(true);
+        }
         let found = find_use(&self.env, self.consensus.as_ref(), &self.tables, &there).await?;
         if let Some(Use::Substitutes(shards)) = found {
             tracing::info!(
@@ -344,11 +360,18 @@ impl Controller {
             );
             self.needed_at.insert(node, now);
         }
+        if found.is_none() && unused_from.is_none() {
+            // The copies on storage nodes may still reference the disks (I37).
+            let index = consensus.read().await?.index;
+            self.unused_from.insert(node, index);
+            return Ok(copied_up_to(&consensus, index).await? < index);
+        }
         Ok(found.is_some())
     }
 
     /// Removes leaving nodes once nothing references their disks.
     async fn dismiss(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> Result<()> {
+        self.unused_from.retain(|node, _| fleet.nodes.get(*node).is_some_and(|record| record.leaving));
         for (&id, _) in fleet.nodes.members.iter().filter(|(_, node)| node.leaving) {
             // Read the nodes again: `fleet` dates from the start of the controller's round, and the node's removal may
             // have been cancelled since.
@@ -435,6 +458,7 @@ mod tests {
             silent_disks: BTreeMap::new(),
             silent_nodes: BTreeMap::new(),
             needed_at: BTreeMap::new(),
+            unused_from: BTreeMap::new(),
             change_index: None,
         }
     }

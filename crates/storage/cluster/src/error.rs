@@ -502,6 +502,41 @@ pub enum Error {
         /// The storage node.
         node: placement::NodeId,
     },
+    /// The storage nodes have not yet copied the metadata. Retry.
+    #[error("the copies of the metadata on storage nodes are not current yet: try again in a few minutes")]
+    NotCopied,
+    /// No disk of this storage node has room for a copy of the metadata.
+    #[error("no disk has {} free", env::size_text(*needed))]
+    NoRoomForCopy {
+        /// The bytes that the copy needs.
+        needed: u64,
+    },
+    /// A directory has no usable copy of the metadata. Use that of another storage node.
+    #[error("cannot use {}: {reason}", path.display())]
+    NoCopy {
+        /// The directory of the copy.
+        path: PathBuf,
+        /// The fault.
+        reason: String,
+    },
+    /// A recovery from a copy was requested although a metadata node runs.
+    #[error(
+        "metadata node {} is running at {address}, and has newer metadata than the copy: keep it, and use `stonecrop \
+         recover --take-over` there if it has no quorum",
+        node.0
+    )]
+    MetadataNodeLeft {
+        /// The node.
+        node: placement::NodeId,
+        /// Its address.
+        address: String,
+    },
+    /// The target of a recovery from a copy has content, or cannot be read.
+    #[error("{} is not an empty directory: name new storage directories", path.display())]
+    NotEmpty {
+        /// The directory.
+        path: PathBuf,
+    },
     /// A storage node was asked to create a cluster.
     #[error(
         "a node with --role storage cannot create a cluster: join it to a node with the role all or metadata, and \

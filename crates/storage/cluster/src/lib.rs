@@ -10,6 +10,7 @@
 //! * `health/`: detection of failed, stalled and full nodes, the health status, capacity and speed tests.
 //! * `raft/`: the consensus runtime. `timekeeping/` supplies its timestamps.
 //! * `remote_metadata/`: the metadata of storage nodes. `metadata_access` hides the difference from `raft/`.
+//! * `metadata_copies/`: the copies of the metadata on storage nodes, and the recovery from one.
 //! * `rpc/`, `security/` and `shards/`: calls between nodes, their certificates, and access to remote disks.
 //! * `space/`: the live and reclaimable bytes of each disk, and compaction on all nodes.
 //! * `admin/`: operator queries and commands.
@@ -47,6 +48,7 @@ mod health;
 mod links;
 mod membership;
 mod metadata_access;
+mod metadata_copies;
 mod node_queries;
 mod paused_work;
 mod pools;
@@ -102,6 +104,7 @@ pub use membership::recovery::{LogState, StoppedNode};
 pub use membership::role::Role;
 pub use membership::second_store::SecondStore;
 pub use meta_engine::PrefetchCounts;
+pub use metadata_copies::MetadataCopy;
 pub use node_queries::{Queries, QueryHandler, Topic};
 pub use paused_work::{PausedWork, Work};
 pub use placement::{FaultTolerance, Losses};

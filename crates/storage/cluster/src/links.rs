@@ -110,13 +110,22 @@ impl Links {
     ) -> Result<()> {
         let node = credentials.node;
         let Some(recorded) = members.get(&node.0).filter(|it| !it.is_empty() && *it != address) else { return Ok(()) };
+        match self.is_running(credentials, node, recorded).await? {
+            true => Err(Error::Twin { node, address: recorded.clone() }),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns whether `node` responds at `address` to the holder of `credentials`, which has not started.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Certificate`].
+    pub(crate) async fn is_running(&self, credentials: &NodeCredentials, node: NodeId, address: &str) -> Result<bool> {
         let peers = Peers::new(self.env.clone(), self.levels.clone());
         peers.use_tls(Arc::new(Tls::new(&self.env, credentials)?));
-        peers.set_addresses([(node, recorded.clone())].into());
-        match peers.call(node, Call::new(Method::Addresses, &Vec::<Announcement>::new(), TWIN_DEADLINE)).await {
-            Ok(_) => Err(Error::Twin { node, address: recorded.clone() }),
-            Err(_) => Ok(()),
-        }
+        peers.set_addresses([(node, address.to_owned())].into());
+        Ok(peers.call(node, Call::new(Method::Addresses, &Vec::<Announcement>::new(), TWIN_DEADLINE)).await.is_ok())
     }
 
     /// Starts the RPC server on `address`, enables outgoing calls with `credentials`, and announces the address.

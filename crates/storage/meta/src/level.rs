@@ -171,6 +171,9 @@ pub const FOLLOWED_CODES: FeatureLevel = 9;
 /// The feature level from which a metadata node takes handoff shards of the code 1+1.
 pub const STAND_INS: FeatureLevel = 9;
 
+/// The feature level from which storage nodes keep copies of the metadata.
+pub const METADATA_COPIES: FeatureLevel = 9;
+
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

@@ -89,6 +89,8 @@ pub enum Bug {
     LearnerIgnored,
     /// Injected bug: storage nodes get a share of the rewriter's work.
     StorageNodesShareRewrite,
+    /// Injected bug: deletions do not wait for the copies of the metadata on storage nodes.
+    CopiesNotAwaited,
     /// Injected bug: repair updates the manifest in the record that references a write, not in the index of writes.
     RepairInRecord,
     /// Injected bug: startup loses the forwarding addresses of metadata pages from emptied packs.
@@ -253,7 +255,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 121] = [
+    pub const ALL: [Self; 122] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -297,6 +299,7 @@ impl Bug {
         Self::AnswerWithoutReadIndex,
         Self::LearnerIgnored,
         Self::StorageNodesShareRewrite,
+        Self::CopiesNotAwaited,
         Self::RepairInRecord,
         Self::EmptiedAddressLost,
         Self::IntentEpochIgnored,

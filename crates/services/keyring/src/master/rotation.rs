@@ -160,6 +160,8 @@ impl MasterKeys {
         if recorded.history.active() == newest || nodes.iter().any(|node| node.newest.as_deref() != Some(newest)) {
             return Ok(nodes);
         }
+        // The new key's file replaces the operator's backup. It opens only those copies of the metadata that list it.
+        self.keyring.cluster.await_copies().await?;
         recorded.history.activate();
         self.keyring.propose_history(recorded).await?;
         self.take_everywhere(&Step::Load).await

@@ -2,6 +2,7 @@
 //!
 //! Clients and the operator use only the metadata nodes. The nemesis harms all machines.
 
+mod lost_metadata;
 mod ordeals;
 mod settling;
 mod world;
@@ -41,6 +42,8 @@ enum Ordeal {
     OlderTables,
     /// A storage node with many disks joins in each rack.
     Growth,
+    /// All metadata nodes are lost during a rewrite, a drain and overwrites. One is recovered from a copy.
+    LostMetadata,
 }
 
 /// Returns whether the cluster of `simulation` is too large for random faults.
@@ -54,14 +57,15 @@ pub(super) fn run(
     history: &Arc<Mutex<History>>,
 ) -> Result<(), Violation> {
     let rng = Rng::new(simulation.seed);
-    let ordeal = match simulation.seed % 6 {
+    let ordeal = match simulation.seed % 7 {
         _ if is_large(simulation) => Ordeal::LostRack,
         0 => Ordeal::CutOff,
         1 => Ordeal::RestoredImages,
         2 => Ordeal::TakeOver,
         3 => Ordeal::LostRack,
         4 => Ordeal::OlderTables,
-        _ => Ordeal::Growth,
+        5 => Ordeal::Growth,
+        _ => Ordeal::LostMetadata,
     };
     let (founders, new) = new_machines(simulation, ordeal, &rng);
     let mut world = World::new(sim, history.clone(), &founders);
@@ -84,6 +88,7 @@ pub(super) fn run(
         Ordeal::LostRack => world.lose_rack()?,
         Ordeal::OlderTables => world.take_over_with_older_tables()?,
         Ordeal::Growth => world.grow(&new)?,
+        Ordeal::LostMetadata => world.lose_metadata(&rng)?,
     }
     world.check(0, "old")?;
     world.check_deletions()?;

@@ -19,6 +19,7 @@ use crate::health::status::HealthStatus;
 use crate::health::watcher::Watcher;
 use crate::membership::fleet::Fleet;
 use crate::membership::role::Role;
+use crate::metadata_copies::Holders;
 use crate::space::DiskUsage;
 use crate::topology::Topology;
 
@@ -78,6 +79,8 @@ pub struct NodeOverview {
     pub clock_offset_seconds: Option<i64>,
     /// The condition of the node's metadata. `None` if the node has not reported it.
     pub metadata: Option<MetadataReport>,
+    /// Whether this is a storage node with a recent copy of the metadata.
+    pub has_copy: bool,
 }
 
 /// One disk.
@@ -174,6 +177,7 @@ impl Cluster {
         let mut offsets = self.consensus.raft().timekeeper().offsets(times);
         offsets.insert(self.node().0, times.offset(self.env.clock.now()));
         let reports = self.mirrors().reports();
+        let holders = Holders::read(self.consensus.newest().view.as_ref())?;
         let nodes = fleet.nodes.members.iter().map(|(&id, node)| NodeOverview {
             id,
             address: node.address.clone(),
@@ -187,6 +191,7 @@ impl Cluster {
             },
             clock_offset_seconds: offsets.get(&id).map(|millis| millis / 1000),
             metadata: reports.get(&NodeId(id)).copied(),
+            has_copy: holders.has_copy(NodeId(id)),
         });
         Ok(Overview {
             cluster: format!("{:032x}", self.cluster_id),

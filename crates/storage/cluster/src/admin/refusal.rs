@@ -184,7 +184,8 @@ impl SafetyChecks<'_> {
         match find_use(env, consensus.as_ref(), tables, &BTreeSet::from([disk])).await? {
             Some(Use::Slots(slots)) => Err(Error::DiskInUse { disk, slots }),
             Some(Use::Substitutes(shards)) => Err(Error::SubstitutesLeft { disk, shards }),
-            None => Ok(()),
+            // The copies on storage nodes may still reference the disk (I37).
+            None => self.cluster.await_copies().await.map(drop),
         }
     }
 

@@ -5,6 +5,8 @@
 pub(crate) const ADDED_AGAIN: &str = "added-again";
 pub(crate) const EXTENTS: &str = "extents";
 pub(crate) const LOCK: &str = "lock";
+/// The directory of a storage node's copy of the metadata, and the start of the names of former ones.
+pub(crate) const METADATA_COPY: &str = "meta-copy";
 /// The start of the names of the files with master keys.
 pub(crate) const MASTER_KEY: &str = "encryption-key.toml";
 /// The suffix of a file that is being written.
@@ -15,7 +17,7 @@ pub(crate) const INCOMPLETE: &str = ".new";
 pub(crate) enum Content {
     /// The identity of the disk.
     Superblock,
-    /// The mirror of the metadata.
+    /// The mirror of the metadata, or a storage node's copy.
     Mirror,
     /// A mirror that was set aside, which no other disk has.
     AsideMirror,
@@ -42,6 +44,7 @@ impl Content {
             ADDED_AGAIN | "added-disks" | "clock" | "directory-stamp" | "history" | "joined" | "self-signed.crt"
             | "speedtest" | "witness-a" | "witness-b" => Self::Bookkeeping,
             _ if name.starts_with("superblock-") => Self::Bookkeeping,
+            _ if name.starts_with(METADATA_COPY) => Self::Mirror,
             _ if name.starts_with("meta.aside-") => Self::AsideMirror,
             _ if name.starts_with(MASTER_KEY) || name.starts_with("account-keys-") => Self::Keys,
             _ => return None,

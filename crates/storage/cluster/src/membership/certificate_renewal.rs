@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use env::Env;
 use jobs::JobHandle;
-use meta::{Consensus, View, level};
+use meta::{Consensus, Reading, View, level};
 use placement::{DiskId, NodeId};
 use tokio::sync::watch;
 
@@ -21,6 +21,7 @@ use crate::membership::bootstrap::{ensure_node_file, keep_node_file};
 use crate::membership::join::authority;
 use crate::membership::nodes::{NODES, Nodes};
 use crate::metadata_access::MetadataAccess;
+use crate::metadata_copies::copied_up_to;
 use crate::security::{
     AUTHORITY, Authorities, CA_ROTATION, LIFETIME, NodeCredentials, NodeFile, NodeKey, PublicKey, Stage, Step,
 };
@@ -53,6 +54,8 @@ pub(crate) struct Renewal {
     issuer: Issuer,
     /// The stage that `file` was issued for.
     stage: Stage,
+    /// A log index from which the metadata has `stage`.
+    stage_index: u64,
     /// The credentials in use.
     file: NodeFile,
     /// The directories that are known to have a node file of `stage`.
@@ -95,7 +98,7 @@ impl Renewal {
         let stage = authority(&issuer.env, issuer.cluster_id, &consensus).await?;
         let file = issuer.issue(&stage, before).await?;
         keep_node_file(&issuer.env, directories, file.clone()).await?;
-        Ok(Self { issuer, stage, file, stored: BTreeSet::new() })
+        Ok(Self { issuer, stage, stage_index: consensus.newest().index, file, stored: BTreeSet::new() })
     }
 
     /// Follows rotations, and renews the certificate after each third of its lifetime, until `stopping` is set.
@@ -137,7 +140,7 @@ impl Renewal {
             return self.store(disks).await.map(|()| None);
         }
         let consensus: Arc<dyn Consensus> = self.issuer.consensus.clone();
-        let view = consensus.read().await?.view;
+        let Reading { index, view } = consensus.read().await?;
         let (version, before) = documents::read_versioned::<Authorities>(view.as_ref(), AUTHORITY)?;
         let mut after = before.clone();
         if before.stage.is_behind(&self.file.credentials) {
@@ -148,7 +151,7 @@ impl Renewal {
         }
         if before.stage != self.stage {
             self.file = self.issuer.issue(&before.stage, Some(&self.file.credentials)).await?;
-            self.stage = before.stage.clone();
+            (self.stage, self.stage_index) = (before.stage.clone(), index);
             self.stored.clear();
             tracing::info!(step = self.stage.step().name(), "rotation of the certificate authority reached a step");
         }
@@ -158,6 +161,10 @@ impl Renewal {
             return Ok(Some(DRAIN_INTERVAL));
         }
         if !self.are_disks_ready(view.as_ref(), disks)? {
+            return Ok(Some(ROTATION_BACKOFF));
+        }
+        // A node that is recovered from a copy must be at most one step behind the storage nodes (I37).
+        if self.stage.step() != Step::Idle && copied_up_to(&consensus, self.stage_index).await? < self.stage_index {
             return Ok(Some(ROTATION_BACKOFF));
         }
         after.confirm(*node, links.secret().map(|secret| secret.admission(*cluster_id)));

@@ -36,7 +36,7 @@ mod reader;
 mod snapshot_tests;
 mod state_machine;
 mod succession;
-mod transfer;
+pub(crate) mod transfer;
 mod types;
 mod wire;
 

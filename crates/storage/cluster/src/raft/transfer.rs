@@ -37,9 +37,9 @@ pub(crate) struct TransferHandler {
 }
 
 /// The node that a metadata snapshot is fetched from.
-pub(super) struct Source {
-    pub(super) node: NodeId,
-    pub(super) peers: Arc<Peers>,
+pub(crate) struct Source {
+    pub(crate) node: NodeId,
+    pub(crate) peers: Arc<Peers>,
 }
 
 impl TransferHandler {

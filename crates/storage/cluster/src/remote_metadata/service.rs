@@ -8,7 +8,7 @@ use meta::excerpt::{Changes, Digests, DocumentNames};
 use meta::query::{
     GroupMarks, GroupSelection, LookUpLayouts, Question, QuestionKind, ScanHandoffs, ScanManifests, ScanRepairs,
 };
-use meta::{Command, Consensus, Reading, View};
+use meta::{Command, Consensus, Reading, View, level};
 use placement::NodeId;
 use tokio::sync::Semaphore;
 
@@ -22,7 +22,7 @@ use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::rpc::{AppliedState, Call, Handler, HandlerFuture, Method, Response};
 use crate::topology::Publisher;
-use crate::{copy, documents, doubt, future_shards, paused_work, security};
+use crate::{copy, documents, doubt, future_shards, metadata_copies, paused_work, security};
 
 /// Maximum number of queries that run or wait. They share the limit of the server with shard calls.
 const QUERIES_MAX: usize = 64;
@@ -124,9 +124,15 @@ fn failed(error: crate::Error) -> Reply {
 /// Returns the documents in the cluster state of the storage node `node`.
 fn document_names(view: &dyn View, node: NodeId) -> Result<DocumentNames> {
     let (nodes, roster): (Nodes, Roster) = (documents::read(view, NODES)?, documents::read(view, &roster_name(node))?);
+    let holders = (level::METADATA_COPIES <= view.level()).then_some(metadata_copies::HOLDERS);
     let bookmarks = roster.disks.keys().map(|disk| scrub_bookmark_name(disk.0));
     Ok(DocumentNames {
-        shared: SHARED_DOCUMENTS.into_iter().map(str::to_owned).chain(nodes.ids().map(roster_name)).collect(),
+        shared: SHARED_DOCUMENTS
+            .into_iter()
+            .chain(holders)
+            .map(str::to_owned)
+            .chain(nodes.ids().map(roster_name))
+            .collect(),
         own: bookmarks.chain([counter_name(node), Histories::name(node)]).collect(),
     })
 }

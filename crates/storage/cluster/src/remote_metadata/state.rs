@@ -94,7 +94,7 @@ impl ClusterState {
     }
 
     /// Returns the metadata nodes. There are none before the first refresh.
-    pub(super) fn metadata_nodes(&self) -> Vec<NodeId> {
+    pub(crate) fn metadata_nodes(&self) -> Vec<NodeId> {
         self.refreshed.read().metadata_nodes.clone()
     }
 

@@ -72,6 +72,20 @@ impl CertificateAuthority {
         &self.certificate
     }
 
+    /// Returns the ID of the cluster, with which the subject of the CA certificate ends.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Damaged`].
+    pub(crate) fn cluster_id(&self) -> Result<u128> {
+        let certificate = self.certificate.as_slice().into();
+        let parse = || {
+            let subject = webpki::anchor_from_trusted_cert(&certificate).ok()?.subject;
+            u128::from_str_radix(str::from_utf8(subject.last_chunk::<32>()?).ok()?, 16).ok()
+        };
+        parse().ok_or(Error::Damaged { what: "certificate authority", reason: "invalid subject" })
+    }
+
     /// Issues a certificate that binds `public_key` to `node`.
     ///
     /// # Errors

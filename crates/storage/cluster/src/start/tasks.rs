@@ -22,6 +22,7 @@ use crate::health::watcher::Watcher;
 use crate::membership::certificate_renewal::Renewal;
 use crate::membership::join::JoinHandler;
 use crate::metadata_access::{LocalCopy, MetadataAccess};
+use crate::metadata_copies::CopyKeeper;
 use crate::rebuild_priority::RebuildRoom;
 use crate::remote_metadata::{HistoryKeeper, MetadataService};
 use crate::rpc::Method;
@@ -68,6 +69,8 @@ impl Parts {
                 history.update(&cluster.publisher).await?;
                 tasks.service("history", |job| history.run(job, cluster.publisher.clone()));
                 tasks.service("cluster-state", |job| remote.clone().refresh_periodically(job));
+                let copies = CopyKeeper::new(cluster, remote.clone(), &self.config, self.lineage_id());
+                tasks.draining_service("metadata-copy", |job, _| copies.run(job, stopping()));
                 liveness.depend_on(remote.state.clone());
             }
         }
@@ -119,6 +122,7 @@ impl Parts {
             silent_disks: BTreeMap::new(),
             silent_nodes: BTreeMap::new(),
             needed_at: BTreeMap::new(),
+            unused_from: BTreeMap::new(),
             change_index: None,
         };
         if raft.is_leader() {

@@ -75,7 +75,8 @@ pub(crate) fn delete_aside(env: &Env, copy: &AsideCopy) -> Result<()> {
     }
 }
 
-fn remove_tree(files: &dyn Files, directory: &Path) -> io::Result<()> {
+/// Deletes `directory` with its content. Blocks.
+pub(crate) fn remove_tree(files: &dyn Files, directory: &Path) -> io::Result<()> {
     for path in files.list(directory)?.into_iter().map(|name| directory.join(name)) {
         match files.remove(&path) {
             Err(error) if error.kind() == io::ErrorKind::IsADirectory => remove_tree(files, &path)?,

@@ -34,6 +34,11 @@ pub(super) fn copy_id(disk: DiskId, version: u64, is_aside: bool) -> String {
     blake3::hash(&input).to_hex()[..2 * ID_SIZE].to_owned()
 }
 
+/// Returns the ID of the mirror on a `disk` that no start has used.
+pub(crate) fn first_copy_id(disk: DiskId) -> String {
+    copy_id(disk, 0, false)
+}
+
 /// The writes with which a start takes over the disks.
 #[derive(Clone, Debug)]
 pub(super) struct Takeover {

@@ -41,9 +41,11 @@ mod stored;
 mod survey;
 mod voters;
 
-pub(crate) use aside::{AsideCopy, delete_aside};
+pub(crate) use aside::{AsideCopy, delete_aside, remove_tree};
+pub(crate) use choice::first_copy_id;
 pub(crate) use epoch::Place;
 pub(crate) use handle::Witnesses;
+pub(crate) use preview::{count_objects, transient};
 pub use proof::Proof;
 pub(crate) use proof::quoted;
 pub(crate) use relocation::{is_beside_original, relocated_entries};

@@ -27,7 +27,7 @@ pub(super) struct Preview {
 }
 
 /// Returns an environment whose changes to files stay in memory.
-pub(super) fn transient(env: &Env) -> Env {
+pub(crate) fn transient(env: &Env) -> Env {
     Env { files: Arc::new(OverlayFiles::new(env.files.clone())), ..env.clone() }
 }
 
@@ -59,7 +59,8 @@ impl Preview {
     }
 }
 
-fn count_objects(view: &dyn View) -> meta::Result<u64> {
+/// Returns the number of current objects. Blocks.
+pub(crate) fn count_objects(view: &dyn View) -> meta::Result<u64> {
     let buckets = query::list_buckets(view, "", "", usize::MAX)?.buckets;
     buckets.iter().map(|bucket| Ok(query::bucket_usage(view, bucket.id)?.objects)).sum()
 }

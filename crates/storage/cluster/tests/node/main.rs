@@ -9,6 +9,7 @@ mod hangs;
 mod kinds;
 mod levels;
 mod machines;
+mod metadata_copies;
 mod mirror_space;
 mod old_copy;
 mod pools;

@@ -26,6 +26,8 @@ use crate::roots::RootRecord;
 const LEASES_MAX: usize = 4;
 /// A snapshot stays pinned for this long after the last request for it.
 const LEASE_TIME: Duration = Duration::from_secs(120);
+/// After this time without a request, a lease gives way to a new one. No request ends a fetch.
+const LEASE_TIME_MIN: Duration = Duration::from_secs(5);
 /// No further page of a snapshot is added to a response of this size, in bytes. One large value may exceed it by 8 MiB.
 const RESPONSE_BYTES_MAX: usize = 2 << 20;
 
@@ -223,7 +225,9 @@ impl SnapshotSource {
             _ => return Err(Error::SnapshotGone),
         };
         if LEASES_MAX <= leases.len() {
-            return Err(meta::Error::Overloaded.into());
+            let idlest = leases.iter().map(|(number, lease)| (lease.used_at, *number)).min();
+            let (_, idlest) = idlest.filter(|(at, _)| *at + LEASE_TIME_MIN <= now).ok_or(meta::Error::Overloaded)?;
+            leases.remove(&idlest);
         }
         leases.insert(number, Lease { base: base.clone(), used_at: now });
         Ok(base)

@@ -380,6 +380,12 @@ fn a_state_is_kept_while_it_is_fetched_and_no_longer() {
     let newest = header(&from);
     block_on(opened.engine.install_snapshot(fetch(&newest, u64::MAX).unwrap())).unwrap();
     assert_eq!(opened.engine.effects_hash(), from.engine.effects_hash());
+    // The leases of finished fetches give way to new ones.
+    for first in (301..).step_by(120).take(5) {
+        clock.0.advance(Duration::from_secs(6));
+        move_on(first);
+        block_on(opened.engine.install_snapshot(fetch(&header(&from), u64::MAX).unwrap())).unwrap();
+    }
     block_on(opened.engine.close());
     block_on(from.engine.close());
 }

@@ -22,7 +22,7 @@ use meta::{Command, Reply, query};
 use placement::DiskId;
 
 use crate::body_store::Discarded;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::gate::Gate;
 use crate::maintenance::intent_epochs::IntentEpochs;
 use crate::maintenance::orphans::{OrphanSearch, Searched};
@@ -89,6 +89,12 @@ impl GarbageCollector {
     pub(crate) async fn collect_records(&self) -> Result<u64> {
         if self.store.cluster().role().stores_metadata() {
             self.intent_epochs.drop_void_pins().await?;
+        } else if let Some(permit) = self.store.gate().permit().await? {
+            let epoch =
+                self.store.metadata().writes().epoch().0.saturating_sub(self.store.config().quarantine_epochs());
+            if let Err(error) = self.store.cluster().delete_former_copies(&permit, epoch).await {
+                tracing::warn!(%error, "cannot delete a former copy of the metadata");
+            }
         }
         if !self.store.cluster().is_leader() {
             return Ok(0);
@@ -128,7 +134,8 @@ impl GarbageCollector {
                 return Ok(freed);
             }
             let Some(elsewhere) = self.store.cluster().read_watermark_elsewhere().await else { return Ok(freed) };
-            let up_to = newest.min(elsewhere);
+            // A copy of the metadata is a reader too (I37).
+            let up_to = self.store.cluster().copied_up_to(newest.min(elsewhere)).await.map_err(Error::of_document)?;
             let retired =
                 self.store.metadata().query(move |view| query::retired_segments(view, up_to, PAGE_SIZE)).await?;
             if retired.is_empty() {

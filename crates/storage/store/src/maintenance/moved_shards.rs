@@ -78,10 +78,11 @@ impl MovedShards {
         if self.search.store.gate().is_shut().await? {
             return Ok(false);
         }
+        let mut searched = Searched::default();
         for (id, slots) in &self.pending {
             let disk = local(&self.search.store.cluster().topology(), *id);
             if let Some(disk) = disk {
-                self.sweep_disk(&disk, slots).await?;
+                self.sweep_disk(&disk, slots, &mut searched).await?;
             }
         }
         let swept = std::mem::take(&mut self.pending);
@@ -92,7 +93,7 @@ impl MovedShards {
         Ok(true)
     }
 
-    async fn sweep_disk(&self, disk: &Arc<Disk>, slots: &Slots) -> Result<()> {
+    async fn sweep_disk(&self, disk: &Arc<Disk>, slots: &Slots, searched: &mut Searched) -> Result<()> {
         let (mut after, mut selected) = (None, Vec::new());
         loop {
             // A disk that cannot list its shards leaves service, and its return causes a full pass.
@@ -103,7 +104,7 @@ impl MovedShards {
             if PAGE_SIZE <= selected.len() || (after.is_none() && !selected.is_empty()) {
                 // The full pass after the move reports an obstacle.
                 let pages = vec![(disk.clone(), std::mem::take(&mut selected))];
-                self.search.search_pages(pages, &mut Searched::default()).await?;
+                self.search.search_pages(pages, searched).await?;
             }
             if after.is_none() {
                 return Ok(());

@@ -18,7 +18,7 @@ use meta::record::{Segment, WriteId};
 use placement::DiskId;
 use tokio::sync::{Mutex, MutexGuard};
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::gate::last_shard_before;
 use crate::maintenance::inventories::Inventories;
 use crate::shards::Stripe;
@@ -75,6 +75,8 @@ pub(crate) struct Searched {
     pub(crate) obstacle: Option<String>,
     /// The spared orphans, by the id of their disk.
     spared: BTreeMap<u128, Spared>,
+    /// The placement that the copies on storage nodes include, once the search has waited for them.
+    copied: Option<Arc<Topology>>,
 }
 
 impl Searched {
@@ -159,6 +161,7 @@ impl OrphanSearch {
             if findings.orphans.is_empty() && findings.misplaced.is_empty() {
                 continue;
             }
+            let copied = if findings.misplaced.is_empty() { topology.clone() } else { self.copied(searched).await? };
             // The search continues during a doubt, so that one confirmation covers all shards from future epochs.
             let Some(permit) = self.store.gate().permit().await? else { continue };
             let orphans = Vec::from_iter(findings.orphans.iter().map(|shard| shard.identity));
@@ -166,10 +169,22 @@ impl OrphanSearch {
                 CoveragePoint::OrphanDeleted.note();
                 DeletedWrites::note(orphans.iter().map(|shard| shard.write_id));
             }
-            self.delete_strays(&disk, &permit, &topology, &findings.misplaced, searched).await;
+            self.delete_strays(&disk, &permit, (&copied, &topology), &findings.misplaced, searched).await;
             searched.delete(&disk, &permit, orphans).await;
         }
         Ok(())
+    }
+
+    /// Returns a placement that the copies of the metadata include (I37). A search waits for them at most once.
+    async fn copied(&self, searched: &mut Searched) -> Result<Arc<Topology>> {
+        if let Some(copied) = &searched.copied {
+            return Ok(copied.clone());
+        }
+        let topology = self.store.cluster().topology();
+        if self.store.cluster().await_copies().await.map_err(Error::of_document)? {
+            searched.copied = Some(topology.clone());
+        }
+        Ok(topology)
     }
 
     /// Compares `pages` with the metadata. Raises a doubt if they have shards from future intent epochs.
@@ -190,12 +205,13 @@ impl OrphanSearch {
         Ok(self.store.env().blocking(move || Vec::from_iter(pages.into_iter().map(findings))).await)
     }
 
-    /// Deletes the strays on `disk`: the `misplaced` shards that are present on their own disks.
+    /// Deletes the strays on `disk`: the `misplaced` shards that are present on their own disks. Their groups must
+    /// not have changed since the placement `copied`.
     async fn delete_strays(
         &self,
         disk: &Disk,
         permit: &Permit,
-        topology: &Topology,
+        (copied, topology): (&Topology, &Topology),
         misplaced: &[(Stripe, u8)],
         searched: &mut Searched,
     ) {
@@ -207,7 +223,7 @@ impl OrphanSearch {
         let now = self.store.cluster().topology();
         let is_unchanged = |stripe: &Stripe| {
             let group = stripe.group(topology);
-            topology.group(group) == now.group(group)
+            [copied, topology].iter().all(|earlier| earlier.group(group) == now.group(group))
         };
         let strays = misplaced.iter().zip(there).filter(|((stripe, _), there)| *there && is_unchanged(stripe));
         let strays: Vec<ShardIdentity> = strays.map(|((stripe, index), _)| stripe.identity(*index)).collect();

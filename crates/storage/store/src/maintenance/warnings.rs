@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cluster::{CopyCheck, Doubt, DoubtId, Doubts};
+use cluster::{Cluster, CopyCheck, Doubt, DoubtId, Doubts};
 
 use crate::error::{Error, Result};
 use crate::maintenance::Maintenance;
@@ -13,8 +13,8 @@ use crate::tier::COPIED;
 const SITES: &str = "sites/site/";
 
 impl Maintenance {
-    /// Returns a warning for each open doubt about the metadata, for each tier that another store uses, and for a
-    /// copied store with a tier or a site.
+    /// Returns a warning for each open doubt about the metadata, for missing copies of the metadata, for each tier that
+    /// another store uses, and for a copied store with a tier or a site.
     ///
     /// # Errors
     ///
@@ -24,6 +24,7 @@ impl Maintenance {
         let view = store.metadata().read().await?.view;
         let doubts = Doubts::read(view.as_ref()).map_err(Error::of_document)?;
         let mut warnings: Vec<String> = doubts.open.iter().map(|(id, doubt)| warning(*id, doubt)).collect();
+        warnings.extend(Cluster::copy_warning(view.as_ref()).map_err(Error::of_document)?);
         let is_copy = CopyCheck::is_marked(view.as_ref()).map_err(Error::of_document)?;
         let classes = store.cluster().topology().classes().clone();
         if is_copy && (has_tier(&classes) || store.documents().knows_any(SITES).await?) {

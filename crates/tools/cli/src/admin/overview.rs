@@ -155,7 +155,8 @@ pub(super) fn title(seen: &Overview, node: &Node) -> String {
     };
     let vote = if node.votes { "voter" } else { "non-voter" };
     let role = node.role.as_ref().filter(|role| **role != admin_wire::cluster::NodeRole::All);
-    let role = role.map(|role| format!(", role {role}")).unwrap_or_default();
+    let copy = if node.has_copy { ", with a copy of the metadata" } else { "" };
+    let role = role.map(|role| format!(", role {role}{copy}")).unwrap_or_default();
     let rack = match node.rack.as_str() {
         "" => String::new(),
         rack => format!(", rack {rack}"),

@@ -23,6 +23,7 @@ use serde_json::Value;
 
 pub use consent::confirm_on_terminal;
 pub use quantity::span;
+pub use text::format_time;
 
 pub(crate) use consent::Consent;
 pub(crate) use status_line::StatusLine;

@@ -4,7 +4,7 @@ use env::UnixMillis;
 use s3_wire::timestamp;
 
 /// Formats a timestamp for a sentence, as in `2026-12-18 14:55:00 UTC`.
-pub(crate) fn format_time(time: UnixMillis) -> String {
+pub fn format_time(time: UnixMillis) -> String {
     time_column(time).replace('Z', " UTC")
 }
 

@@ -146,6 +146,7 @@ fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Html {
                 @match (node.stores_metadata(), node.stores_shards()) {
                     (true, true) => ", stores metadata and shards",
                     (true, false) => ", stores only metadata",
+                    (false, _) if node.has_copy => ", stores shards and a copy of the metadata",
                     (false, _) => ", stores only shards",
                 }
             }

@@ -33,7 +33,9 @@ impl Rewriter {
             return Ok(false);
         }
         let nodes = self.query_nodes(Question::Report).await?;
-        if let Some(up_to) = nodes.switched_everywhere() {
+        if !listed.is_empty()
+            && let Some(up_to) = self.switched_up_to(&nodes).await?
+        {
             for pool in listed {
                 self.free_on_disks(pool, up_to).await?;
             }

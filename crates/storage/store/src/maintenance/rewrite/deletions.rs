@@ -28,7 +28,7 @@ const TIER_PAGE_SIZE: usize = 16;
 
 impl NodeReports {
     /// Returns the log index up to which every staying node has all switches, or `None` if one did not respond.
-    pub(super) fn switched_everywhere(&self) -> Option<u64> {
+    fn switched_everywhere(&self) -> Option<u64> {
         let all_respond = self.silent().next().is_none() || Bug::SilentNodeIgnored.is_injected();
         // A node that joins after `index` was not asked, so later switches have to wait for the next query.
         all_respond.then(|| self.of_staying().map(|report| report.mirrored_index).fold(self.index, u64::min))
@@ -36,6 +36,12 @@ impl NodeReports {
 }
 
 impl Rewriter {
+    /// Returns the log index up to which the `nodes` and the copies on storage nodes have all switches (I37).
+    pub(super) async fn switched_up_to(&self, nodes: &NodeReports) -> Result<Option<u64>> {
+        let Some(index) = nodes.switched_everywhere() else { return Ok(None) };
+        self.store().cluster().copied_up_to(index).await.map(Some).map_err(Error::of_document)
+    }
+
     /// Returns those of `pools` whose deletion list is not empty in this node's newest view. It contacts no other node.
     pub(super) async fn pools_with_deletions(&self, pools: Vec<PoolId>) -> Result<Vec<PoolId>> {
         let look = move |view: &dyn View| {
@@ -70,7 +76,8 @@ impl Rewriter {
         let due = |(pool, backlog)| if let Backlog::Due(index) = backlog { Some((pool, index)) } else { None };
         let tiers = Vec::from_iter(self.store().tiers().backlogs().await?.into_iter().filter_map(due));
         let is_idle = tiers.is_empty() || self.store().gate().is_shut().await?;
-        let switched = if is_idle { None } else { self.query_nodes(Question::Report).await?.switched_everywhere() };
+        let switched =
+            if is_idle { None } else { self.switched_up_to(&self.query_nodes(Question::Report).await?).await? };
         let (mut failure, mut wait, mut failing) = (None, None, BTreeSet::new());
         if let Some(switched) = switched
             && let Some(elsewhere) = self.store().cluster().read_watermark_elsewhere().await
