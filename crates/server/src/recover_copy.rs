@@ -53,15 +53,15 @@ fn description(copy: &MetadataCopy) -> String {
 }
 
 fn next_steps(MetadataCopy { node, role, address, others, .. }: &MetadataCopy) -> String {
-    let deletions =
-        if others.is_empty() { "" } else { "Remove the other lost metadata nodes, and never start them again:\n" };
+    let deletion = |other| format!("  stonecrop admin node delete {other}\n");
     format!(
         "The copy is verified. The directories now belong to node {}, which was at {address}, and is the only voter.\n\
-         Copy your saved encryption-key.toml into one of them. Start the node with --role {role}, a node address and \
-         the root credentials.\n\
-         {deletions}{}\
+         Copy your saved encryption-key.toml into one of them. Start the node with --role {role} and the settings of a \
+         metadata node.\n\
+         Let new machines join in place of the other lost ones. Then remove what is lost, and keep it off:\n\
+         {}  stonecrop admin disk delete ID   (for each absent disk of this node)\n\
          Check the objects, and then run `stonecrop admin metadata confirm`.\n",
         node.0,
-        String::from_iter(others.iter().map(|other| format!("  stonecrop admin node delete {}\n", other.0))),
+        String::from_iter(others.iter().map(|other| deletion(other.0))),
     )
 }

@@ -50,6 +50,16 @@ def test_a_terminal_is_asked_before_a_disk_is_added(make_server, tmp_path):
     assert WARNING in done.stderr and "[y/N]" not in done.stderr
 
 
+def test_a_dry_run_shows_the_code_that_a_disk_brings_and_adds_nothing(make_server, tmp_path):
+    server = make_server().start()
+    shown = admin(server.admin_port, "disk", "add", "1", str(tmp_path / "added"), "--dry-run").stdout.decode()
+    assert "1+0 -> 1+1" in shown and not (tmp_path / "added").exists()
+    (tmp_path / "used/photos").mkdir(parents=True)
+    assert b"is not empty" in admin(server.admin_port, "disk", "add", "1", str(tmp_path / "used"), "--dry-run").stderr
+    refused = admin(server.admin_port, "node", "delete", "1", "--dry-run")
+    assert refused.returncode == 1 and refused.stderr == admin(server.admin_port, "node", "delete", "1").stderr
+
+
 def test_a_service_is_warned_once_and_starts(grown):
     grown.start().restart()
     assert grown.log().count(WARNING) == 1

@@ -29,6 +29,7 @@ pub mod minio_volume;
 pub mod notify;
 pub mod permissions;
 pub mod plans;
+pub mod preview;
 pub mod query;
 pub mod refusal;
 pub mod request;

@@ -127,6 +127,7 @@ routes! {
     take_disk_online(disk) = POST "disks/{disk}/online" -> disks::ChangedDisk;
     measure_disk(disk) = POST "disks/{disk}/speedtest" -> speed::DiskSpeed;
     undrain_disk(disk) = POST "disks/{disk}/undrain" -> disks::ChangedDisk;
+    preview_hardware() query LossConsent body preview::HardwareCommand = POST "hardware-preview" -> preview::HardwarePreview;
     heal_status() = GET "heal" -> work::HealStatus;
     lost_versions() query Continuation = GET "heal/lost" -> work::LostVersions;
     start_heal() = POST "heal/start" -> work::Ordered;

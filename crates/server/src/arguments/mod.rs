@@ -138,8 +138,8 @@ pub(crate) struct RecoverArguments {
 
     /// Make a metadata node from a storage node's copy of the metadata. Writes since the copy are lost.
     ///
-    /// Use this only if all metadata nodes are permanently lost. DIR is a directory `meta-copy` of a storage node, and is
-    /// not changed. Without DISK, only the position and the time of the copy are printed.
+    /// Use this only if all metadata nodes are permanently lost. DIR is a directory `meta-copy` of a storage node, and
+    /// is not changed. Without DISK, only the position and the time of the copy are printed.
     #[arg(long, value_name = "DIR", conflicts_with = "take_over")]
     pub(crate) from_copy: Option<PathBuf>,
 

@@ -8,11 +8,11 @@ fn check_runs(arguments: &[&str]) {
 }
 
 #[test]
-fn storage_nodes_heal_after_the_loss_of_a_rack() {
-    check_runs(&["--seed", "3", "--nodes", "6", "--seconds", "3"]);
+fn a_copy_of_a_storage_node_replaces_all_metadata_nodes() {
+    check_runs(&["--seed", "6", "--nodes", "6", "--seconds", "3"]);
 }
 
 #[test]
 fn nightly_storage_nodes_bear_each_ordeal() {
-    check_runs(&["--seed", "4", "--runs", "5", "--nodes", "6", "--seconds", "6"]);
+    check_runs(&["--seed", "7", "--runs", "7", "--nodes", "6", "--seconds", "6"]);
 }

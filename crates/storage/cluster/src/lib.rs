@@ -73,8 +73,8 @@ mod upgrade;
 mod witness;
 
 pub use admin::{
-    CaRotation, Discarded, DiskCommand, DiskOverview, Drain, FileSystemSpace, GroupOverview, NodeCommand, NodeOverview,
-    Overview, PlannedPool, Safety, SecretPolicy, TableOverview,
+    Assumed, CaRotation, Discarded, DiskCommand, DiskOverview, Drain, FileSystemSpace, GroupOverview, HardwareCommand,
+    NodeCommand, NodeOverview, Overview, PlannedPool, Safety, SecretPolicy, TableOverview,
 };
 pub use cluster::{Cluster, SlotSeen};
 pub use code_choice::CodeChoice;

@@ -20,6 +20,7 @@ pub(crate) mod minio_volume;
 pub(crate) mod nodes;
 mod permissions;
 mod plans;
+mod preview;
 pub(crate) mod root;
 mod sent;
 pub(crate) mod services;
@@ -155,6 +156,7 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(disks::take_disk_offline), AnyOf(&[Action::AdminDecommission])),
         (routes!(disks::take_disk_online), AnyOf(&[Action::AdminDecommission])),
         (routes!(disks::label_disk), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(preview::preview_hardware), AnyOf(&[Action::AdminConfigUpdate, Action::AdminDecommission])),
         (
             routes!(classes::list_classes),
             AnyOf(&[Action::AdminServerInfo, Action::AdminListTier, Action::AdminConfigUpdate]),

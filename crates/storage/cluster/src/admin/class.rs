@@ -8,6 +8,7 @@ use meta::command::SetTable;
 use meta::record::DiskPool;
 use placement::{DiskId, DiskSpec, DiskState, FaultTolerance, NodeId, PoolId, Profile, RackId, Table};
 
+use super::assumed::Assumed;
 use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::membership::fleet::Fleet;
@@ -37,21 +38,21 @@ pub struct FileSystemSpace {
 }
 
 impl Cluster {
-    /// Returns the disks that are in service and could hold the shards of `pool`, each with its node and rack.
-    /// The `leaving` disks are left out.
+    /// Returns the disks that are in service and could hold the shards of `pool`, each with its node and rack, on the
+    /// `assumed` hardware.
     ///
     /// # Errors
     ///
     /// [`Error::Meta`](crate::Error::Meta).
-    pub fn disks_for(&self, pool: &DiskPool, leaving: &BTreeSet<DiskId>) -> Result<BTreeMap<DiskId, (NodeId, RackId)>> {
-        let specs = Fleet::read(self.consensus.newest().view.as_ref())?
-            .draining(leaving)
+    pub fn disks_for(&self, pool: &DiskPool, assumed: &Assumed) -> Result<BTreeMap<DiskId, (NodeId, RackId)>> {
+        let specs = assumed
+            .fleet(Fleet::read(self.consensus.newest().view.as_ref())?)
             .specs_for(pool, &self.availability_tracker.down_nodes());
         let in_service = specs.into_iter().filter(|disk| disk.state == DiskState::In);
         Ok(in_service.map(|DiskSpec { id, node, rack, .. }| (id, (node, rack))).collect())
     }
 
-    /// Plans the first placement table of the new pool `id`, without the `leaving` disks. Changes nothing.
+    /// Plans the first placement table of the new pool `id`, on the `assumed` hardware. Changes nothing.
     ///
     /// # Errors
     ///
@@ -61,14 +62,53 @@ impl Cluster {
         id: PoolId,
         profile: Profile,
         pool: &DiskPool,
-        leaving: &BTreeSet<DiskId>,
+        assumed: &Assumed,
     ) -> Result<PlannedPool> {
         let (view, down) = (self.consensus.read().await?.view, self.availability_tracker.down_nodes());
-        let specs = Fleet::read(view.as_ref())?.draining(leaving).specs_for(pool, &down);
+        let specs = assumed.fleet(Fleet::read(view.as_ref())?).specs_for(pool, &down);
         let planned = self.env.blocking(move || tables::first_table(view.as_ref(), &specs, id, profile));
         let (table, command) = planned.await?;
-        let tolerance = self.evidence().with_mirror_count(self.mirrors().target_with(profile)).tolerance_of(&table);
+        let tolerance = match assumed.added {
+            Some(_) => self.settled_tolerance(&table, assumed)?,
+            None => self.evidence().with_mirror_count(self.mirrors().target_with(profile)).tolerance_of(&table),
+        };
         Ok(PlannedPool { table: Arc::new(table), command, tolerance })
+    }
+
+    /// Returns the failures that `table` will tolerate on the `assumed` hardware, once the data, the metadata and the
+    /// votes have moved.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub fn settled_tolerance(&self, table: &Table, assumed: &Assumed) -> Result<FaultTolerance> {
+        let fleet = assumed.fleet(Fleet::read(self.consensus.newest().view.as_ref())?);
+        Ok(self.evidence().tolerance_on(table, &fleet, assumed))
+    }
+
+    /// Approximates the table that the `present` one of `pool` becomes with `profile` on the `assumed` hardware.
+    /// A disk that is away for now keeps its share.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cluster::plan_pool`].
+    pub async fn settled_table(
+        &self,
+        (present, pool): (&Arc<Table>, &DiskPool),
+        profile: Profile,
+        assumed: &Assumed,
+    ) -> Result<Arc<Table>> {
+        let view = self.consensus.newest().view;
+        let specs = |assumed: &Assumed| {
+            Result::Ok(assumed.fleet(Fleet::read(view.as_ref())?).specs_for(pool, &BTreeSet::new()))
+        };
+        let mut after = specs(assumed)?;
+        if specs(&Assumed::default())? == after && profile == present.profile() {
+            return Ok(present.clone());
+        }
+        after.iter_mut().filter(|spec| spec.state == DiskState::Suspect).for_each(|spec| spec.state = DiskState::In);
+        let mut table = Table::vacant(profile, after.iter().filter(|spec| spec.state == DiskState::In).count().max(1));
+        Ok(self.env.blocking(move || table.apply(&placement::plan(&table, &after)).map(|_| Arc::new(table))).await?)
     }
 
     /// Returns the failures that a pool with `table` tolerates while no disk or node is missing. Performs no I/O.

@@ -24,12 +24,12 @@ pub enum Drain<'a> {
 }
 
 impl Cluster {
-    /// Returns the disks of `drain`, if no class other than `STANDARD` needs them.
+    /// Returns the disks of `drain`, unless it is refused. `is_recoded` is as in [`Cluster::drain`].
     ///
     /// # Errors
     ///
     /// As [`Cluster::command_disk`].
-    pub async fn disks_to_drain(&self, drain: Drain<'_>) -> Result<BTreeSet<DiskId>> {
+    pub async fn disks_to_drain(&self, drain: Drain<'_>, is_recoded: bool) -> Result<BTreeSet<DiskId>> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         let taken = match drain {
             Drain::Disk(digits) => Taken::Disk(find_disk(self, digits).await?.1),
@@ -38,7 +38,7 @@ impl Cluster {
                 Taken::Node(NodeId(node))
             }
         };
-        SafetyChecks { cluster: self, fleet: &fleet, is_recoded: true }.refuse_drain(taken).await?;
+        SafetyChecks { cluster: self, fleet: &fleet, is_recoded }.refuse_drain(taken).await?;
         Ok(fleet.all_disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect())
     }
 

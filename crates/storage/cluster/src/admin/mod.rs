@@ -1,5 +1,6 @@
 //! Operator queries and commands. A command that would lose data is refused with the reason.
 
+mod assumed;
 mod authority;
 mod class;
 pub(crate) mod disks;
@@ -11,6 +12,8 @@ mod refusal;
 mod safety;
 mod table;
 
+pub(crate) use assumed::NEW_DISK;
+pub use assumed::{Assumed, HardwareCommand};
 pub use authority::{CaRotation, SecretPolicy};
 pub use class::{FileSystemSpace, PlannedPool};
 pub use disks::DiskCommand;

@@ -164,20 +164,25 @@ impl SafetyChecks<'_> {
         }
     }
 
-    /// Refuses to remove a disk that is still in use.
-    async fn refuse_removal(&self, node: NodeId, disk: DiskId) -> Result<()> {
+    /// Refuses to remove a disk that has slots or can get some, or that is the last of its node. Changes nothing.
+    /// Returns whether the disk is present.
+    pub(super) async fn refuse_undrained(&self, node: NodeId, disk: DiskId) -> Result<bool> {
         self.refuse_slots(disk).await?;
         refuse_last(self.fleet, node, disk)?;
+        let is_present = self.cluster.topology().disk(disk).is_some();
+        let is_draining = self.fleet.all_disks().any(|(of, id, it)| (of, id) == (node, disk) && it.state.is_draining());
+        if is_present && !is_draining { Err(Error::NotDrained { disk }) } else { Ok(is_present) }
+    }
+
+    /// Refuses to remove a disk that is still in use.
+    async fn refuse_removal(&self, node: NodeId, disk: DiskId) -> Result<()> {
+        let is_present = self.refuse_undrained(node, disk).await?;
         if node == self.cluster.node() {
             self.refuse_last_prepared(disk).await?;
         }
-        if self.cluster.topology().disk(disk).is_none() {
+        if !is_present {
             // An absent disk can be removed: its shards count as lost, and are rebuilt from the other shards.
             return Ok(());
-        }
-        // Only a draining disk can be removed, because any other disk can be assigned slots at any time.
-        if !self.fleet.rosters[&node].disks[&disk].state.is_draining() {
-            return Err(Error::NotDrained { disk });
         }
         self.refuse_mirror(node, disk).await?;
         let Cluster { env, consensus, tables, .. } = self.cluster;

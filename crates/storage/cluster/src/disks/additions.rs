@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::cluster::Cluster;
+use crate::disks::candidate::Candidate;
 use crate::disks::location::locate;
 use crate::disks::monitor::{Monitor, with_timeout};
 use crate::disks::opening::close_disks;
@@ -34,15 +35,14 @@ const CATCH_UP_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of requests to add a directory that are queued for the disk monitor.
 const QUEUE_LENGTH: usize = 16;
 
-/// A request to add a directory, with the channel for its result.
-pub(crate) struct Addition {
-    path: PathBuf,
-    kind: Option<String>,
-    outcome: oneshot::Sender<Outcome>,
+/// A request to add a directory with a kind, or to inspect one, with the channel for its result.
+pub(crate) enum Addition {
+    Add(PathBuf, Option<String>, oneshot::Sender<Outcome>),
+    Inspect(PathBuf, oneshot::Sender<Outcome<Candidate>>),
 }
 
 /// The ID of the added disk, or an error message for the operator.
-type Outcome = std::result::Result<DiskId, String>;
+type Outcome<T = DiskId> = std::result::Result<T, String>;
 
 /// Sends requests to add a directory to this node's disk monitor.
 pub(crate) struct Additions(mpsc::Sender<Addition>);
@@ -68,9 +68,17 @@ impl Additions {
     }
 
     async fn add(&self, path: PathBuf, kind: Option<String>) -> Outcome {
+        self.send(|outcome| Addition::Add(path, kind, outcome)).await
+    }
+
+    async fn inspect(&self, path: PathBuf) -> Outcome<Candidate> {
+        self.send(|outcome| Addition::Inspect(path, outcome)).await
+    }
+
+    async fn send<T>(&self, request: impl FnOnce(oneshot::Sender<Outcome<T>>) -> Addition) -> Outcome<T> {
         let (outcome, decided) = oneshot::channel();
         let stopping = |_| "the node is stopping".to_owned();
-        self.0.send(Addition { path, kind, outcome }).await.map_err(|_| "the node is stopping".to_owned())?;
+        self.0.send(request(outcome)).await.map_err(|_| "the node is stopping".to_owned())?;
         decided.await.map_err(stopping)?
     }
 }
@@ -80,6 +88,9 @@ impl Handler for Additions {
         Box::pin(async move {
             let (path, kind) = match call.method {
                 Method::AddDiskOfKind => call.parse().map(|KindRequest { path, kind }| (path, Some(kind)))?,
+                Method::InspectDirectory => {
+                    return Some(Response::new(&self.inspect(call.parse::<Request>()?.path).await));
+                }
                 _ => call.parse().map(|Request { path }| (path, None))?,
             };
             Some(Response::new(&self.add(path, kind).await))
@@ -88,12 +99,45 @@ impl Handler for Additions {
 }
 
 impl Monitor {
-    /// Adds a directory and sends the result to the requester.
+    /// Adds or inspects a directory, and sends the result to the requester.
     pub(crate) async fn handle_addition(&mut self, addition: Addition) {
-        let Addition { path, kind, outcome } = addition;
-        let added = self.add(path, kind).await.map_err(|error| error.with_causes());
         // Sending the result fails if the requester has timed out. An added disk stays added.
-        drop(outcome.send(added));
+        match addition {
+            Addition::Add(path, kind, to) => drop(to.send(self.add(path, kind).await.map_err(|it| it.with_causes()))),
+            Addition::Inspect(path, to) => drop(to.send(self.candidate(path).await.map_err(|it| it.with_causes()))),
+        }
+    }
+
+    /// Describes the directory `path`, unless its addition would be refused.
+    async fn candidate(&mut self, path: PathBuf) -> Result<Candidate> {
+        if !path.is_absolute() {
+            return Err(Error::RelativePath { path });
+        }
+        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
+        let (site, formatted) = self.check_addition(&fleet, &path).await?;
+        let roster = self.disks.roster();
+        let known = formatted.filter(|disk| roster.disks.contains_key(disk));
+        let (env, topology) = (self.env.clone(), self.publisher.current());
+        let replaces = known.or(roster.at(&site.path).map(|(disk, _)| disk));
+        let inspected = self.env.blocking(move || {
+            formatted.map_or_else(|| super::check_format(&env, &site.path), |_| Ok(()))?;
+            Candidate::inspect(&env, &topology, &site.path, replaces)
+        });
+        let silent = || disk::Error::Failed { path, reason: "a disk of the node is not responding".to_owned() };
+        with_timeout(&self.env, inspected).await.ok_or_else(silent)?
+    }
+
+    /// Checks that the directory `path` can be added. Returns it, and the ID of the disk in it, if it is formatted.
+    async fn check_addition(&mut self, fleet: &Fleet, path: &Path) -> Result<(Site, Option<DiskId>)> {
+        let site = self.inspect(path).await?;
+        let formatted = self.refuse(fleet, &site)?;
+        self.refuse_alias(path, &site).await?;
+        if formatted.is_none() && self.disks.roster().at(&site.path).is_none() {
+            let working = self.disks.roster().disks.values().filter(|entry| entry.state.is_responsive());
+            let kept = working.filter(|entry| !entry.state.is_draining()).map(|entry| entry.path.clone()).collect();
+            super::refuse_crowded_drive(&self.env, &self.config, kept, vec![site.path.clone()]).await?;
+        }
+        Ok((site, formatted))
     }
 
     async fn add(&mut self, path: PathBuf, kind: Option<String>) -> Result<DiskId> {
@@ -106,15 +150,8 @@ impl Monitor {
         };
         // Run a round of disk monitoring first, which releases any disk that was just removed.
         self.look().await?;
-        let site = self.inspect(&path).await?;
         let fleet = Fleet::read(view.as_ref())?;
-        let formatted = self.refuse(&fleet, &site)?;
-        self.refuse_alias(&path, &site).await?;
-        if formatted.is_none() && self.disks.roster().at(&site.path).is_none() {
-            let working = self.disks.roster().disks.values().filter(|entry| entry.state.is_responsive());
-            let kept = working.filter(|entry| !entry.state.is_draining()).map(|entry| entry.path.clone()).collect();
-            super::refuse_crowded_drive(&self.env, &self.config, kept, vec![site.path.clone()]).await?;
-        }
+        let (site, formatted) = self.check_addition(&fleet, &path).await?;
         let was_removed = fleet.all_disks().any(|(_, id, entry)| Some(id) == formatted && entry.state.is_removed());
         if was_removed && self.consensus.local().is_none() {
             let (env, path) = (self.env.clone(), site.path.clone());
@@ -267,6 +304,18 @@ fn nests(one: &Path, other: &Path) -> bool {
 }
 
 impl Cluster {
+    /// Lets `node` inspect its directory `path`, and fails as [`Cluster::add_disk`] would.
+    pub(crate) async fn inspect_directory(&self, node: NodeId, path: &Path) -> Result<Candidate> {
+        let outcome = if self.node() == node {
+            self.additions.inspect(path.to_owned()).await
+        } else {
+            let call = Call::new(Method::InspectDirectory, &Request { path: path.to_owned() }, DEADLINE);
+            let outcome = self.links.peers.call(node, call).await.and_then(|response| response.parse(node));
+            outcome.unwrap_or_else(|error| Err(error.to_string()))
+        };
+        outcome.map_err(|reason| Error::NotAdded { node: node.0, reason })
+    }
+
     /// Adds the directory `path` on `node` as a disk, and returns the disk's ID. Durable on return.
     ///
     /// The directory may be blank or missing, or contain a removed or absent disk of this cluster. The disk is used
@@ -324,9 +373,12 @@ mod tests {
         let mut samples = golden::Samples::new("call-add-disk");
         samples.add_postcard(1, "request", &Request { path: PathBuf::from("/disk") });
         samples.add_postcard(1, "added", &Outcome::Ok(DiskId(1 << 100)));
-        samples.add_postcard(1, "refused", &Outcome::Err("reason".to_owned()));
+        samples.add_postcard(1, "refused", &<Outcome>::Err("reason".to_owned()));
         let request = KindRequest { path: PathBuf::from("/disk"), kind: "hdd".to_owned() };
         samples.add_postcard(level::CLASSES, "request-with-kind", &request);
+        let (kind, [file_system_of, drive_of, replaces]) = (Some(request.kind), [1, 2, 3].map(|id| Some(DiskId(id))));
+        let candidate = Candidate { weight: 300, free: 301, kind, file_system_of, drive_of, replaces };
+        samples.add_postcard(9, "inspected", &Outcome::Ok(candidate));
         samples.check();
     }
 }

@@ -41,7 +41,7 @@ pub struct MetadataMirrors<'a> {
 /// A quorum of `voters` must survive the loss of as many disks as there are parity shards. A node that loses all its
 /// mirrors also takes its shards with it, so it needs a mirror for each of its shards of a stripe. The planner gives
 /// a node up to as many shards as the parity, and more if the nodes are few.
-fn mirrors_for(profile: Profile, voters: usize, nodes: usize) -> usize {
+pub(crate) fn mirrors_for(profile: Profile, voters: usize, nodes: usize) -> usize {
     let fatal_disks = usize::from(profile.parity()) + 1;
     let for_quorum = fatal_disks.div_ceil(voters.div_ceil(2).max(1));
     for_quorum.max(profile.shards().div_ceil(nodes.max(1)).clamp(fatal_disks - 1, fatal_disks))

@@ -6,6 +6,7 @@
 
 pub(crate) mod added_list;
 pub(crate) mod additions;
+pub(crate) mod candidate;
 pub(crate) mod cluster_disk;
 pub(crate) mod drives;
 mod flags;
@@ -41,7 +42,7 @@ pub(crate) use kind::Device;
 pub use kind::{HDD, SSD, check_disk_kind};
 pub use new_disks::NO_PARITY_WARNING;
 pub(crate) use new_disks::{confirm_new_disks, refuse_crowded_drive};
-pub(crate) use open::{admit, format, meta_directory, open_known};
+pub(crate) use open::{admit, check_format, format, meta_directory, open_known};
 pub(crate) use reconcile::{Step, is_left_alone, reconcile, refuse};
 pub(crate) use roster::{Entry, Roster, RosterKeeper, roster_name};
 pub(crate) use set::{DiskSet, OFFLINE};

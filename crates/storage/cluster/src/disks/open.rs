@@ -53,6 +53,11 @@ pub(crate) fn format(env: &Env, path: &Path, cluster_id: u128) -> Result<()> {
     Ok(Disk::format(env, path, DiskIdentity { cluster_id, disk_id: env.random_u128() })?)
 }
 
+/// Fails as [`format()`] would, and changes nothing. Blocks.
+pub(crate) fn check_format(env: &Env, path: &Path) -> Result<()> {
+    format(&crate::witness::transient(env), path, 0)
+}
+
 /// Formats the directory `path` unless it is already a disk, and opens it.
 ///
 /// # Errors
@@ -68,5 +73,10 @@ pub(crate) async fn admit(env: &Env, path: &Path, formatted: Option<DiskId>, con
 
 /// Returns the disk's relative share of the data: its size in GiB, at least 1.
 pub(crate) async fn weight(disk: &Disk) -> Result<u64> {
-    Ok((disk.usage().await?.total / WEIGHT_UNIT).max(1))
+    Ok(weight_of(disk.usage().await?.total))
+}
+
+/// Returns the weight of a disk of `size` bytes.
+pub(super) fn weight_of(size: u64) -> u64 {
+    (size / WEIGHT_UNIT).max(1)
 }

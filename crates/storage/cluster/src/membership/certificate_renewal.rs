@@ -164,7 +164,8 @@ impl Renewal {
             return Ok(Some(ROTATION_BACKOFF));
         }
         // A node that is recovered from a copy must be at most one step behind the storage nodes (I37).
-        if self.stage.step() != Step::Idle && copied_up_to(&consensus, self.stage_index).await? < self.stage_index {
+        let is_copied = self.stage_index <= copied_up_to(&consensus, self.stage_index).await?;
+        if !is_copied && self.stage.step() != Step::Idle {
             return Ok(Some(ROTATION_BACKOFF));
         }
         after.confirm(*node, links.secret().map(|secret| secret.admission(*cluster_id)));

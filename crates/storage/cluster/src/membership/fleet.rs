@@ -6,7 +6,6 @@ use meta::View;
 use meta::record::DiskPool;
 use placement::{DiskId, DiskSpec, NodeId, RackId};
 
-use crate::admin::DiskCommand;
 use crate::disks::state::{DiskState, ObservedState};
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
@@ -32,14 +31,6 @@ impl Fleet {
         let roster = |node| Ok((node, documents::read(view, &roster_name(node))?));
         let rosters = nodes.ids().map(roster).collect::<Result<_>>()?;
         Ok(Self { nodes, rosters })
-    }
-
-    /// Returns the fleet after the command to drain `disks`.
-    pub(crate) fn draining(mut self, disks: &BTreeSet<DiskId>) -> Self {
-        for (_, entry) in self.rosters.values_mut().flat_map(|it| &mut it.disks).filter(|(id, _)| disks.contains(id)) {
-            entry.state = entry.state.after(DiskCommand::Drain);
-        }
-        self
     }
 
     /// Returns all disks with their nodes, including lost disks.

@@ -92,7 +92,7 @@ impl Holders {
             .is_some_and(|own| others.len() < HOLDER_COUNT || (racks.len() < HOLDER_COUNT && !racks.contains(&own)))
     }
 
-    /// Lists `node`, which is about to update its copy at `index`. Returns `false`, and removes it, if it is not needed.
+    /// Lists `node`, which is about to update its copy at `index`. Removes a needless node, and returns `false`.
     pub(super) fn enter(&mut self, nodes: &Nodes, node: NodeId, index: u64) -> bool {
         let index = self.indexes.get(&node.0).map_or(Some(0), |listed| Some(index).min(*listed));
         self.set(nodes, node, index)

@@ -231,8 +231,8 @@ impl CopyKeeper {
         }
     }
 
-    /// Makes the copy include the index `wanted`, and returns its new index. Tries the metadata nodes in turn, until one
-    /// has served a snapshot. Returns `None` if the disk has left meanwhile. An error is that of this node.
+    /// Makes the copy include the index `wanted`, and returns its new index. Tries the metadata nodes until one has
+    /// served a snapshot. Returns `None` if the disk has left meanwhile. An error is that of this node.
     async fn fetch(&mut self, wanted: u64) -> Result<Option<u64>> {
         let mut topologies = self.publisher.subscribe();
         loop {

@@ -105,7 +105,7 @@ impl Cluster {
         copied_up_to(&self.consensus(), index).await
     }
 
-    /// Waits until the copies include every change that was acknowledged before the call. Returns whether it has waited.
+    /// Waits until the copies include every change that was committed before the call. Returns whether it has waited.
     ///
     /// # Errors
     ///

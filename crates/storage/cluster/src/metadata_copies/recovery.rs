@@ -16,7 +16,7 @@ use super::directory;
 use crate::config::ClusterConfig;
 use crate::disks::marker::mark;
 use crate::disks::opening::survey_all;
-use crate::disks::{Found, format, meta_directory};
+use crate::disks::{check_format, format, meta_directory};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::links::Links;
@@ -71,7 +71,8 @@ impl MetadataCopy {
             }
             let config =
                 MetaConfig { is_transient: true, is_proven_current: true, mirror_count: 1, ..Default::default() };
-            let opened = MetaEngine::open(&transient(env), std::slice::from_ref(&path), config).await?;
+            let opened = MetaEngine::open(&transient(env), std::slice::from_ref(&path), config).await;
+            let opened = opened.map_err(|error| damaged(&path, error))?;
             let (engine, read_env) = (opened.engine.clone(), env.clone());
             let copy = match engine.snapshot().await {
                 Ok(Some(header)) => env.blocking(move || Self::read(&read_env, path, &opened, header)).await,
@@ -121,16 +122,19 @@ impl MetadataCopy {
     ///
     /// # Errors
     ///
-    /// [`Error::NotEmpty`], [`Error::MetadataNodeLeft`]; [`Error::NoCopy`] if the copy is damaged; as [`StoppedNode::take_over`].
+    /// [`Error::NotEmpty`], [`Error::MetadataNodeLeft`], [`Error::NoCopy`]; as [`StoppedNode::take_over`].
     pub fn restore<'a>(&'a self, env: &'a Env, directories: Vec<PathBuf>) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let config = ClusterConfig::new(directories);
             let sites = survey_all(env, &config).await?;
-            if let Some(site) = sites.iter().find(|site| !matches!(site.found, Found::Blank | Found::Nothing)) {
-                return Err(Error::NotEmpty { path: site.path.clone() });
+            let paths = Vec::from_iter(sites.into_iter().map(|site| site.path));
+            let (look_env, all) = (env.clone(), paths.clone());
+            if let Some(path) =
+                env.blocking(move || all.into_iter().find(|it| check_format(&look_env, it).is_err())).await
+            {
+                return Err(Error::NotEmpty { path });
             }
             self.refuse_survivors(env).await?;
-            let paths = Vec::from_iter(sites.into_iter().map(|site| site.path));
             // The marker keeps a start from creating metadata, and the mirror gets its name only when it is complete.
             let (format_env, all, cluster_id) = (env.clone(), paths.clone(), self.cluster_id);
             let prepare =
@@ -143,7 +147,7 @@ impl MetadataCopy {
             let engine = MetaEngine::open(env, &[directory::of(&path)], meta).await?.engine;
             let restored = engine.restore_from_peer(&self.header, self).await;
             engine.close().await;
-            restored.map_err(|error| no_copy(&self.path, &Error::from(error).with_causes()))?;
+            restored.map_err(|error| damaged(&self.path, error))?;
             let rename_env = env.clone();
             env.blocking(move || directory::rename(&rename_env, &path, &meta_directory(&path))).await?;
             StoppedNode::take_over(env, paths, Some(first_copy_id(disk))).await
@@ -176,4 +180,8 @@ impl PageSource for MetadataCopy {
 
 fn no_copy(path: &Path, reason: &str) -> Error {
     Error::NoCopy { path: path.to_owned(), reason: reason.to_owned() }
+}
+
+fn damaged(path: &Path, error: meta_engine::Error) -> Error {
+    no_copy(path, &format!("{}. If this copy is incomplete or damaged, use another", Error::from(error).with_causes()))
 }

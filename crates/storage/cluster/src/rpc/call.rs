@@ -118,11 +118,13 @@ pub(crate) enum Method {
     Relay,
     /// Asks whether the node has erased a removed disk. Not supported by releases up to 0.8.
     Erasure,
+    /// Inspects a directory for the preview of its addition.
+    InspectDirectory,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 46] = [
+    pub(crate) const ALL: [Self; 47] = [
         Self::Join,
         Self::JoinWithRole,
         Self::Introduce,
@@ -169,6 +171,7 @@ impl Method {
         Self::Query,
         Self::Relay,
         Self::Erasure,
+        Self::InspectDirectory,
     ];
 
     /// Returns the method's name in the request path.
@@ -209,6 +212,7 @@ impl Method {
             Self::Metadata => "node/metadata",
             Self::MetadataDisks => "node/metadata-disks",
             Self::Erasure => "node/erasure",
+            Self::InspectDirectory => "node/inspect-directory",
             Self::ShardAppendXxh3 => "shard/append-xxh3",
             Self::ShardReadXxh3 => "shard/read-xxh3",
             Self::Activity => "node/activity",
@@ -255,7 +259,9 @@ impl Method {
                 Class::Control
             }
             Self::RaftElection | Self::JoinWithRole => Class::Control,
-            Self::Readability | Self::ClusterState | Self::Relay | Self::Erasure => Class::Metadata,
+            Self::Readability | Self::ClusterState | Self::Relay | Self::Erasure | Self::InspectDirectory => {
+                Class::Metadata
+            }
             Self::Query => Class::Bulk,
             Self::RaftAppendNext | Self::RaftConfirm | Self::ReadPosition => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,

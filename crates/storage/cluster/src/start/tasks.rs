@@ -87,7 +87,10 @@ impl Parts {
             let capacities = CapacityHandler { publisher: cluster.publisher.clone() };
             cluster.node_queries.serve(&server);
             server.register(&[Method::Measure], cluster.speed_meter.clone());
-            server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());
+            server.register(
+                &[Method::AddDisk, Method::AddDiskOfKind, Method::InspectDirectory],
+                cluster.additions.clone(),
+            );
             server.register(&[Method::DiskRooms], Arc::new(capacities));
             server.register(&[Method::Space], Arc::new(LocalSpace::of(cluster)));
             server.register(&[Method::MetadataDisks], Arc::new(DiskReports::of(cluster)));

@@ -18,7 +18,8 @@ async fn plan_class(node: &Cluster, class: StorageClass, profile: &str, disk_kin
     let (pool, expected) = (classes.next_pool, classes.classes.get(&class).map(|record| record.pool));
     let former_profiles = expected.map(|pool| node.topology().table_of(pool).unwrap().profile()).into_iter().collect();
     let settings = DiskPool { disk_kind: disk_kind.map(str::to_owned), ..DiskPool::default() };
-    let planned = node.plan_pool(pool, profile.parse().unwrap(), &settings, &BTreeSet::new()).await.unwrap();
+    let planned =
+        node.plan_pool(pool, profile.parse().unwrap(), &settings, &cluster::Assumed::default()).await.unwrap();
     let change =
         ClassChange::Open { pool, medium: Medium::Disks(settings), table: Some(planned.command), former_profiles };
     Command::SetClass(Box::new(SetClass { class, expected, change }))

@@ -3,10 +3,10 @@
 //! The [`Follower`] only gains: its changes lower neither the parity nor the tolerance of any stored shard. The code
 //! becomes narrower at a loss only together with a drain that leaves too few disks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::Drain;
+use cluster::{Assumed, Drain};
 use jobs::{Group, Pass, Schedule};
 use meta::record::StorageClass;
 use meta::{Command, Refusal, query};
@@ -71,7 +71,7 @@ impl Follower {
         let (classes, epoch) = (self.store.classes(), self.store.config().epoch_period);
         let now = self.store.env().clock.monotonic();
         let Some((hardware, target)) =
-            classes.hardware(&BTreeSet::new())?.and_then(|it| Some((it, classes.suggestion()?)))
+            classes.hardware(&Assumed::default())?.and_then(|it| Some((it, classes.suggestion()?)))
         else {
             self.seen = None;
             return Ok(());
@@ -85,13 +85,10 @@ impl Follower {
             return Ok(());
         }
         let present = self.store.cluster().topology().standard_table().profile();
-        let is_urgent = present.parity() < AMPLE_PARITY || classes.node_loss_remedy().is_some();
-        let may_rewrite = is_urgent || *since + epoch * PATIENT_EPOCHS <= now;
-        // A mirror fits where three copies do not.
-        let fallback = Profile::new(1, 1).filter(|mirror| present.parity() == 0 && *mirror != target);
-        for profile in [target].into_iter().chain(fallback) {
+        let may_rewrite = classes.is_urgent(&Assumed::default()) || *since + epoch * PATIENT_EPOCHS <= now;
+        for profile in choices(present, target) {
             let check = |plan: &ClassPlan| check_gain(present, profile, plan, may_rewrite);
-            match classes.recode(hardware.pool, profile, BTreeSet::new(), check).await {
+            match classes.recode(hardware.pool, profile, Assumed::default(), check).await {
                 Err(Error::ClassRefused { reason }) => tracing::info!(%profile, reason, "keeping the erasure code"),
                 Err(Error::ConcurrentChange | Error::UpgradeUnfinished) => return Ok(()),
                 recoded => return recoded,
@@ -102,8 +99,13 @@ impl Follower {
     }
 }
 
+/// Returns the codes that may replace `present`, in order of preference. A mirror fits where three copies do not.
+pub(super) fn choices(present: Profile, target: Profile) -> impl Iterator<Item = Profile> {
+    [target].into_iter().chain(Profile::new(1, 1).filter(|mirror| present.parity() == 0 && *mirror != target))
+}
+
 /// Refuses the change from `present` to `target` that `plan` describes, unless the store may make it by itself.
-fn check_gain(present: Profile, target: Profile, plan: &ClassPlan, may_rewrite: bool) -> Result<()> {
+pub(super) fn check_gain(present: Profile, target: Profile, plan: &ClassPlan, may_rewrite: bool) -> Result<()> {
     let is_costlier = present.shards() * usize::from(target.data()) < target.shards() * usize::from(present.data());
     let is_tight = plan.capacity_bytes / 100 * COSTLIER_FILL_PERCENT_MAX < plan.needed_bytes;
     let percent_min = if present.parity() == 0 { FIRST_USABLE_PERCENT_MIN } else { USABLE_PERCENT_MIN };
@@ -124,19 +126,33 @@ fn check_gain(present: Profile, target: Profile, plan: &ClassPlan, may_rewrite: 
 }
 
 impl StorageClasses<'_> {
-    /// Gives `STANDARD` the default code of the disks that remain without the `leaving` ones, if its code follows the
+    /// Returns whether a better code for the `assumed` hardware is worth a rewrite at once.
+    pub(super) fn is_urgent(self, assumed: &Assumed) -> bool {
+        let present = self.store.cluster().topology().standard_table().profile();
+        present.parity() < AMPLE_PARITY || self.remedy_for(assumed).is_some()
+    }
+
+    /// Returns the open pool of `STANDARD` and its next code, if its code follows the hardware and needs more disks
+    /// than the `assumed` ones.
+    pub(super) fn narrower(self, assumed: &Assumed) -> Result<Option<(PoolId, Profile)>> {
+        let present = self.store.cluster().topology().standard_table().profile();
+        let hardware = self.hardware(assumed)?.filter(|it| (1..present.shards()).contains(&it.disks.len()));
+        Ok(hardware.map(|Hardware { pool, disks, metadata_count }| {
+            (pool, Profile::default_for_nodes(&disks_per_node(&Vec::from_iter(disks.into_values()), metadata_count)))
+        }))
+    }
+
+    /// Gives `STANDARD` the default code of the disks that are `assumed` to remain, if its code follows the
     /// hardware and needs more. Returns the new code. Durable on return.
     ///
     /// # Errors
     ///
     /// `ConsentNeeded`, if `consent` is withheld, or is not stated and the store has not had that code within the last
     /// week; as [`StorageClasses::set`].
-    async fn narrow_for(self, leaving: BTreeSet<DiskId>, consent: Option<Consent>) -> Result<Option<Profile>> {
+    async fn narrow_for(self, assumed: Assumed, consent: Option<Consent>) -> Result<Option<Profile>> {
         self.store.cluster().publish_changes().await.map_err(of_cluster)?;
         let present = self.store.cluster().topology().standard_table().profile();
-        let hardware = self.hardware(&leaving)?.filter(|it| (1..present.shards()).contains(&it.disks.len()));
-        let Some(Hardware { pool, disks, metadata_count }) = hardware else { return Ok(None) };
-        let target = Profile::default_for_nodes(&disks_per_node(&Vec::from_iter(disks.into_values()), metadata_count));
+        let Some((pool, target)) = self.narrower(&assumed)? else { return Ok(None) };
         let (epoch, _) = self.store.metadata().query(|view| query::intent_epochs(view)).await?;
         let left_in = self.store.cluster().code_choice().left_in(target);
         let is_return = left_in.is_some_and(|left_in| epoch.0 <= left_in.saturating_add(RETURN_EPOCHS));
@@ -151,7 +167,7 @@ impl StorageClasses<'_> {
             );
             Err(Error::ConsentNeeded { reason })
         };
-        self.recode(pool, target, leaving, check).await.map(|()| Some(target))
+        self.recode(pool, target, assumed, check).await.map(|()| Some(target))
     }
 
     /// Carries out `drain`, after a change to a narrower code if the code follows the hardware and needs the disks.
@@ -163,23 +179,23 @@ impl StorageClasses<'_> {
     pub async fn drain(self, drain: Drain<'_>, consent: Option<Consent>) -> Result<cluster::Result<Option<Profile>>> {
         let (cluster, mut narrowed) = (self.store.cluster(), None);
         if self.follows_hardware() {
-            match cluster.disks_to_drain(drain).await {
-                Ok(leaving) => narrowed = self.narrow_for(leaving, consent).await?,
+            match cluster.disks_to_drain(drain, true).await {
+                Ok(leaving) => narrowed = self.narrow_for(Assumed::without(leaving), consent).await?,
                 Err(error) => return Ok(Err(error)),
             }
         }
         Ok(cluster.drain(drain, narrowed.is_some()).await.map(|()| narrowed))
     }
 
-    /// Returns the hardware without the `leaving` disks, or `None` if the code is pinned or any other disk is missing.
-    fn hardware(self, leaving: &BTreeSet<DiskId>) -> Result<Option<Hardware>> {
+    /// Returns the `assumed` hardware, or `None` if the code is pinned or any other disk is missing.
+    fn hardware(self, assumed: &Assumed) -> Result<Option<Hardware>> {
         let (cluster, topology) = (self.store.cluster(), self.store.cluster().topology());
         let pool = topology.classes().standard_pool();
         let Some(settings) = topology.classes().disk_pool(pool) else { return Ok(None) };
-        if !self.follows_hardware() || !cluster.has_all_hardware(leaving).map_err(of_cluster)? {
+        if !self.follows_hardware() || !cluster.has_all_hardware(&assumed.leaving).map_err(of_cluster)? {
             return Ok(None);
         }
-        let disks = cluster.disks_for(settings, leaving).map_err(of_cluster)?;
+        let disks = cluster.disks_for(settings, assumed).map_err(of_cluster)?;
         Ok(Some(Hardware { pool, disks, metadata_count: topology.metadata_node_count() }))
     }
 
@@ -189,14 +205,14 @@ impl StorageClasses<'_> {
         self,
         pool: PoolId,
         profile: Profile,
-        leaving: BTreeSet<DiskId>,
+        assumed: Assumed,
         check: impl Fn(&ClassPlan) -> Result<()> + Send + Sync,
     ) -> Result<()> {
         self.require_classes().await?;
         let (cluster, request) = (self.store.cluster(), DiskRequest { profile: Some(profile), ..Default::default() });
         let (present, request) = (cluster.topology().standard_table().profile(), ClassRequest::Disks(request));
         let mut planner = Planner::new(self.store, StorageClass::Standard, &request).await?;
-        planner.leaving = leaving;
+        planner.assumed = assumed;
         for _ in 0..ATTEMPTS_MAX {
             let Planned { plan, command } = planner.plan().await?;
             let Some(command) = command else { return Ok(()) };

@@ -3,13 +3,14 @@
 //! A change is first planned (`planner`): it must fit the disks (`spread`) and their space (`space`), and it needs the
 //! operator's consent if it lowers the fault tolerance. One metadata command then opens the new pool and closes the old
 //! one. The rewriter (`maintenance::rewrite`) moves the existing data. The code of `STANDARD` follows the `hardware`,
-//! unless it is pinned.
+//! unless it is pinned. `preview` shows the effects of a command for disks or nodes.
 
 mod following;
 mod hardware;
 mod locked;
 mod node_loss;
 mod planner;
+mod preview;
 mod request;
 mod space;
 mod spread;
@@ -17,13 +18,13 @@ mod spread;
 pub(crate) use hardware::Follower;
 pub use meta::record::StorageClass;
 pub use placement::{PoolId, Profile};
+pub use preview::{Effect, Protection};
 pub use request::{ClassPlan, ClassRequest, Consent, DiskRequest};
 pub use space::FILL_PERCENT_MAX;
 
 pub use crate::tier::TierRequest;
 
-use std::collections::BTreeSet;
-
+use cluster::Assumed;
 use meta::command::ClassChange;
 use meta::{Command, Refusal, level, query};
 
@@ -151,26 +152,32 @@ impl StorageClasses<'_> {
     /// Returns a better profile than the present one of `STANDARD` for the disks in service. Returns `None` while the
     /// feature level does not allow a change, or a disk with data is unavailable.
     pub fn suggestion(&self) -> Option<Profile> {
-        let (present, disks) = self.changeable_standard()?;
+        self.suggestion_for(&Assumed::default())
+    }
+
+    /// Returns the suggestion for the `assumed` hardware.
+    fn suggestion_for(&self, assumed: &Assumed) -> Option<Profile> {
+        let (present, disks) = self.changeable_standard(assumed)?;
         let metadata_count = self.store.cluster().topology().metadata_node_count();
         let counts = spread::disks_per_node(&disks, metadata_count);
         // The node that creates a cluster can only guess the disks of the others.
         let is_too_wide = self.follows_hardware() && (1..present.shards()).contains(&disks.len());
-        let remedy = self.node_loss_remedy().or_else(|| is_too_wide.then(|| Profile::default_for_nodes(&counts)));
+        let remedy = self.remedy_for(assumed).or_else(|| is_too_wide.then(|| Profile::default_for_nodes(&counts)));
         // A further redundant volume is added for its space.
         let wants_space = self.follows_hardware() && self.store.cluster().has_redundant_volumes();
         remedy.or_else(|| spread::better_profile(present, &disks, metadata_count).filter(|_| !wants_space))
     }
 
     /// Returns the profile of `STANDARD` and its disks in service, unless its profile cannot be changed now.
-    fn changeable_standard(&self) -> Option<(Profile, Vec<spread::Place>)> {
+    fn changeable_standard(&self, assumed: &Assumed) -> Option<(Profile, Vec<spread::Place>)> {
         self.store.require_level(level::CLASSES).ok()?;
         let topology = self.store.cluster().topology();
-        if topology.disks().iter().any(|(id, disk)| !disk.state().is_responsive() && topology.has_slot(*id)) {
+        let mut staying = topology.disks().iter().filter(|(id, _)| !assumed.leaving.contains(id));
+        if staying.any(|(id, disk)| !disk.state().is_responsive() && topology.has_slot(*id)) {
             return None;
         }
         let settings = topology.classes().disk_pool(topology.classes().standard_pool())?;
-        let disks = self.store.cluster().disks_for(settings, &BTreeSet::new()).ok()?;
+        let disks = self.store.cluster().disks_for(settings, assumed).ok()?;
         Some((topology.standard_table().profile(), disks.into_values().collect()))
     }
 

@@ -1,5 +1,6 @@
 //! Finds a profile for a cluster whose class `STANDARD` cannot be read or written without some node (decision 0073).
 
+use cluster::Assumed;
 use placement::Profile;
 
 use super::spread::disks_per_node;
@@ -9,9 +10,14 @@ impl StorageClasses<'_> {
     /// Returns a profile under which reads and writes continue without any one node, if the present profile of
     /// `STANDARD` is not one. [`StorageClasses::suggestion`] then returns the same profile.
     pub fn node_loss_remedy(&self) -> Option<Profile> {
+        self.remedy_for(&Assumed::default())
+    }
+
+    /// Returns that profile for the `assumed` hardware.
+    pub(super) fn remedy_for(&self, assumed: &Assumed) -> Option<Profile> {
         // No erasure code replaces a quorum.
         let (present, disks) =
-            self.changeable_standard().filter(|_| !self.store.cluster().topology().lacks_metadata_nodes())?;
+            self.changeable_standard(assumed).filter(|_| !self.store.cluster().topology().lacks_metadata_nodes())?;
         remedy(present, &disks_per_node(&disks, self.store.cluster().topology().metadata_node_count()))
     }
 

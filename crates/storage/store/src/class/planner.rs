@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Cluster, FileSystemSpace, Topology};
+use cluster::{Assumed, Cluster, FileSystemSpace, Topology};
 use env::size_text;
 use meta::command::{ClassChange, SetClass};
 use meta::query::Classes;
 use meta::record::{DiskPool, Medium, POOLS_MAX, StorageClass};
-use placement::{DiskId, FaultTolerance, PoolId, Profile, Table};
+use placement::{FaultTolerance, PoolId, Profile, Table};
 
 use super::request::{ClassPlan, ClassRequest, DiskRequest, is_lower};
 use super::space::{FILL_PERCENT_MAX, Forecast, blocker, capacity_of, scale};
@@ -50,8 +50,8 @@ pub(super) struct Planner<'a> {
     counted: Option<(Arc<Classes>, Arc<[Holding]>)>,
     /// The bytes in `counted` whose objects have the class, although their writes do not have it yet.
     following_bytes: u64,
-    /// The disks that are about to be drained.
-    pub(super) leaving: BTreeSet<DiskId>,
+    /// The hardware after the command that the change belongs to.
+    pub(super) assumed: Assumed,
 }
 
 impl<'a> Planner<'a> {
@@ -73,7 +73,7 @@ impl<'a> Planner<'a> {
             }
             (ClassRequest::Tier(request), _) => Wanted::Tier(tier::prepare(store, class, request).await?),
         };
-        Ok(Self { store, class, wanted, counted: None, following_bytes: 0, leaving: BTreeSet::new() })
+        Ok(Self { store, class, wanted, counted: None, following_bytes: 0, assumed: Assumed::default() })
     }
 
     /// Plans the request against the newest state.
@@ -81,9 +81,9 @@ impl<'a> Planner<'a> {
         let cluster = self.store.cluster();
         cluster.publish_changes().await.map_err(of_cluster)?;
         // This call also tells the cluster which disks share a file system, which the fault tolerance depends on.
-        let file_systems = cluster.file_system_space().await;
-        let leaving = self.leaving.clone();
-        let survey = Survey { cluster, class: self.class, topology: cluster.topology(), file_systems, leaving };
+        let file_systems = self.assumed.file_systems(cluster.file_system_space().await);
+        let assumed = self.assumed.clone();
+        let survey = Survey { cluster, class: self.class, topology: cluster.topology(), file_systems, assumed };
         let (home, change) = match &self.wanted {
             Wanted::Disks(request) => survey.on_disks(request).await?,
             Wanted::Tier(tier) => survey.at_tier(tier)?,
@@ -133,7 +133,7 @@ struct Survey<'a> {
     class: StorageClass,
     topology: Arc<Topology>,
     file_systems: Vec<FileSystemSpace>,
-    leaving: BTreeSet<DiskId>,
+    assumed: Assumed,
 }
 
 impl Survey<'_> {
@@ -212,7 +212,7 @@ impl Survey<'_> {
     async fn open_on_disks(&self, profile: Profile, settings: DiskPool) -> Result<(Home, Option<ClassChange>)> {
         self.check_spread(profile, &settings)?;
         let (pool, medium) = (self.next_pool()?, Medium::Disks(settings.clone()));
-        let planned = self.cluster.plan_pool(pool, profile, &settings, &self.leaving).await.map_err(of_cluster)?;
+        let planned = self.cluster.plan_pool(pool, profile, &settings, &self.assumed).await.map_err(of_cluster)?;
         if planned.table.slots().any(|slot| !slot.is_stable()) {
             // A disk has left service since the check above.
             return Err(Error::ConcurrentChange);
@@ -223,7 +223,7 @@ impl Survey<'_> {
     }
 
     fn check_spread(&self, profile: Profile, settings: &DiskPool) -> Result<()> {
-        let disks = self.cluster.disks_for(settings, &self.leaving).map_err(of_cluster)?;
+        let disks = self.cluster.disks_for(settings, &self.assumed).map_err(of_cluster)?;
         spread::check(self.class, profile, settings, &disks.into_values().collect::<Vec<_>>())
     }
 
@@ -259,7 +259,7 @@ impl Survey<'_> {
             Medium::Tier(tier) => return Ok(ClassPlan { tier: Some(tier.url.clone()), ..plan }),
             Medium::Disks(settings) => settings,
         };
-        let disks = self.cluster.disks_for(settings, &self.leaving).map_err(of_cluster)?;
+        let disks = self.cluster.disks_for(settings, &self.assumed).map_err(of_cluster)?;
         let capacity_bytes = home.table.as_ref().map_or(0, |table| capacity_of(table, &self.file_systems));
         let used = self.file_systems.iter().filter(|space| space.disks.iter().any(|disk| disks.contains_key(disk)));
         let raw_bytes = used.map(|space| space.live + space.free).sum();
@@ -336,7 +336,7 @@ impl Survey<'_> {
 
     fn path_of(&self, space: &FileSystemSpace) -> String {
         let disk = space.disks.iter().find_map(|disk| self.topology.disks().get(disk));
-        disk.map(|disk| disk.path.display().to_string()).unwrap_or_default()
+        disk.map_or_else(|| "the new disk".to_owned(), |disk| disk.path.display().to_string())
     }
 
     fn check_space(&self, forecast: &Forecast, profile: Profile, plan: &ClassPlan) -> Result<()> {
@@ -372,7 +372,10 @@ impl Survey<'_> {
     /// present tolerances then do not show that a wider profile gives up this protection.
     fn hidden_decline(&self, pool: PoolId, table: &Table) -> Option<(FaultTolerance, FaultTolerance)> {
         let before = self.cluster.tolerance_when_whole(self.topology.table_of(pool)?);
-        let after = self.cluster.tolerance_when_whole(table);
+        let after = match self.assumed.adds_disk() {
+            true => self.cluster.settled_tolerance(table, &self.assumed).ok()?,
+            false => self.cluster.tolerance_when_whole(table),
+        };
         is_lower(before.reads?, after.reads?).then_some((before, after))
     }
 }

@@ -13,11 +13,24 @@ pub(super) fn scale(bytes: u64, numerator: usize, denominator: usize) -> u64 {
     u64::try_from(u128::from(bytes) * numerator as u128 / denominator as u128).unwrap_or(u64::MAX)
 }
 
-/// Returns the bytes of shards that `table` can hold until the first of its `file_systems` is full.
-pub(super) fn capacity_of(table: &Table, file_systems: &[FileSystemSpace]) -> u64 {
+/// Returns the number of slots of each disk of `table`, and their sum.
+fn slot_counts(table: &Table) -> (BTreeMap<DiskId, usize>, usize) {
     let mut slots: BTreeMap<DiskId, usize> = BTreeMap::new();
     table.slots().filter_map(Slot::write_target).for_each(|disk| *slots.entry(disk).or_default() += 1);
     let total = slots.values().sum();
+    (slots, total)
+}
+
+/// Returns the part of `bytes` of shards that must leave their disks to be spread as in `after` instead of `before`.
+pub(super) fn moved_bytes(bytes: u64, before: &Table, after: &Table) -> u64 {
+    let ((before, total_before), (after, total_after)) = (slot_counts(before), slot_counts(after));
+    let kept = |disk| after.get(disk).map_or(0, |count| scale(bytes, *count, total_after));
+    before.iter().map(|(disk, count)| scale(bytes, *count, total_before).saturating_sub(kept(disk))).sum()
+}
+
+/// Returns the bytes of shards that `table` can hold until the first of its `file_systems` is full.
+pub(super) fn capacity_of(table: &Table, file_systems: &[FileSystemSpace]) -> u64 {
+    let (slots, total) = slot_counts(table);
     let limit = |space: &FileSystemSpace| {
         let held: usize = space.disks.iter().filter_map(|disk| slots.get(disk)).sum();
         (0 < held).then(|| scale(space.live + space.free, total, held))
@@ -51,9 +64,7 @@ pub(super) struct Forecast(BTreeMap<DiskId, u64>);
 impl Forecast {
     /// Distributes `bytes` of shards over the disks of `table`, in proportion to their slots.
     pub(super) fn add(&mut self, table: &Table, bytes: u64) {
-        let mut slots: BTreeMap<DiskId, usize> = BTreeMap::new();
-        table.slots().filter_map(Slot::write_target).for_each(|disk| *slots.entry(disk).or_default() += 1);
-        let total = slots.values().sum();
+        let (slots, total) = slot_counts(table);
         for (disk, count) in slots {
             let expected = self.0.entry(disk).or_default();
             *expected = expected.saturating_add(scale(bytes, count, total));

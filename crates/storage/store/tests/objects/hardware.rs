@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, Drain};
-use env::{Env, SimFiles};
+use cluster::{Cluster, ClusterConfig, Drain, HardwareCommand};
+use env::{Env, Files, SimFiles};
 use store::bucket::NewBucket;
-use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
+use store::class::{ClassRequest, Consent, DiskRequest, Effect, StorageClass};
 use store::{Background, Error, Freshness, StoreConfig};
 
 use crate::members::{get, put};
@@ -96,6 +96,10 @@ impl Running {
         Ok(self.store.classes().drain(Drain::Disk(disk), consent).await?.unwrap().map(|code| code.to_string()))
     }
 
+    async fn preview(&self, command: HardwareCommand<'_>) -> cluster::Result<Effect> {
+        Ok(self.store.classes().preview(command).await.unwrap()?.swap_remove(0))
+    }
+
     fn id_of(&self, disk: usize) -> String {
         self.cluster.topology().disks().iter().find(|(_, it)| it.path == disk_path(disk)).unwrap().0.to_string()
     }
@@ -130,9 +134,45 @@ async fn six_disks_shrink_to_three_after_consent() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_preview_changes_nothing_and_tells_what_the_command_then_does() {
+    let node = Running::start(1, 8 << 30, None).await;
+    for (disk, code) in [(1, "1+1"), (2, "1+2"), (3, "2+2")] {
+        let effect = node.preview(HardwareCommand::Add(1, &disk_path(disk), None)).await.unwrap();
+        assert!(node.files.list(&disk_path(disk)).unwrap().is_empty() && node.cluster.topology().disks().len() == disk);
+        assert_eq!(
+            [effect.before.profile.to_string(), effect.after.profile.to_string()],
+            [node.code(), code.to_owned()]
+        );
+        assert_eq!(
+            effect.move_bytes,
+            300_000 * effect.after.profile.shards() as u64 / u64::from(effect.after.profile.data())
+        );
+        node.add(disk).await;
+        if disk == 3 {
+            assert!(effect.note.unwrap().contains("after a day"));
+            break;
+        }
+        node.reach(code).await;
+        let tolerance = || node.cluster.health_status().tolerance.reads;
+        eventually("the previewed tolerance", async || tolerance() == effect.after.tolerance).await;
+        let label = node.preview(HardwareCommand::Label(&node.id_of(disk), "ssd")).await.unwrap();
+        assert_eq!((label.before, label.move_bytes), (label.after, 0));
+    }
+    let (first, last) = (node.id_of(0), node.id_of(3));
+    assert!(node.preview(HardwareCommand::Remove(&first)).await.is_err());
+    assert!(node.preview(HardwareCommand::Add(1, &disk_path(0), None)).await.is_err());
+    node.drain(&last, None).await.unwrap();
+    let drain = node.preview(HardwareCommand::Drain(Drain::Disk(&first))).await.unwrap();
+    assert_eq!((drain.after.profile.to_string(), node.code()), ("1+1".to_owned(), "1+2".to_owned()));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_small_disk_does_not_limit_the_space_of_all() {
     let node = Running::start(2, 64 << 30, None).await;
     node.files.set_capacity(&disk_path(2), 1 << 30);
+    let effect = node.preview(HardwareCommand::Add(1, &disk_path(2), None)).await.unwrap();
+    assert!(effect.after.profile == effect.before.profile && effect.note.unwrap().contains("less than 30%"));
     node.add(2).await;
     node.keep("1+1").await;
     node.stop().await;

@@ -27,6 +27,7 @@ mod metadata;
 mod minio_volume;
 mod overview;
 mod parity;
+mod preview;
 mod probe;
 mod reclaim;
 mod root_secret;
@@ -80,6 +81,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
     runtime.block_on(async {
         let session = Session::open(hooks, arguments).await?;
+        if let Some((request, true)) = preview::request_of(&arguments.command) {
+            return preview::show(&session, arguments, request).await.map(|()| ExitCode::SUCCESS);
+        }
         confirmation::ask(&session, arguments).await?;
         if let AdminCommand::Trace(wanted) = &arguments.command {
             return trace::run(session, arguments, wanted).await.map(|()| ExitCode::SUCCESS);
@@ -147,10 +151,10 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
 async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     let AdminArguments { command, json, .. } = arguments;
     if let AdminCommand::Disk(DiskAction::Add { yes, .. }) = command {
-        parity::confirm_another_disk(session, *yes, "Add the disk?").await?;
+        parity::confirm_another_disk(session, command, *yes, "Add the disk?").await?;
     }
     if let AdminCommand::Token = command {
-        parity::confirm_another_disk(session, arguments.yes, "Create a join token for more nodes?").await?;
+        parity::confirm_another_disk(session, command, arguments.yes, "Create a join token for more nodes?").await?;
     }
     let mut response = if drain::is_drain(command) {
         drain::send(session, arguments).await?

@@ -83,12 +83,12 @@ fn disk(action: &DiskAction) -> Request {
             let directory = Directory::from_bytes(path.as_os_str().as_bytes().to_vec());
             request::add_disk(node, &loss.consent(), &NewDisk { directory, kind: kind.clone() })
         }
-        DiskAction::Label { disk, kind } => request::label_disk(disk, &DiskLabel { kind: kind.clone() }),
+        DiskAction::Label { disk, kind, .. } => request::label_disk(disk, &DiskLabel { kind: kind.clone() }),
         DiskAction::Drain { disk, .. } => request::drain_disk(disk),
         DiskAction::Undrain { disk, .. } => request::undrain_disk(disk),
         DiskAction::Offline { disk } => request::take_disk_offline(disk),
         DiskAction::Online { disk } => request::take_disk_online(disk),
-        DiskAction::Remove { disk, loss } => request::remove_disk(disk, &loss.consent()),
+        DiskAction::Remove { disk, loss, .. } => request::remove_disk(disk, &loss.consent()),
     };
     change.untyped()
 }

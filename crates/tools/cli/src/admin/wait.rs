@@ -53,7 +53,7 @@ impl Goal {
             AdminCommand::Disk(DiskAction::Add { wait, .. } | DiskAction::Undrain { wait, .. })
             | AdminCommand::Node(NodeAction::Undrain { wait, .. })
             | AdminCommand::Rebalance(RebalanceAction::Resume(wait)) => (Self::Settled, wait),
-            AdminCommand::Node(NodeAction::Drain { node, wait }) => (Self::EmptyNode(*node), wait),
+            AdminCommand::Node(NodeAction::Drain { node, wait, .. }) => (Self::EmptyNode(*node), wait),
             AdminCommand::Node(NodeAction::Remove { node, wait, .. }) => (Self::Gone(*node), wait),
             AdminCommand::Heal(HealAction::Start(wait)) => (Self::Healed, wait),
             _ => return Ok(None),

@@ -21,6 +21,14 @@ impl Loss {
     }
 }
 
+/// The flag of the commands that change the disks or the nodes.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Preview {
+    /// Show the resulting erasure code, fault tolerance, usable space and data to move, and change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}
+
 /// The subcommands of `stonecrop admin disk`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DiskAction {
@@ -46,6 +54,8 @@ pub(crate) enum DiskAction {
         loss: Loss,
         #[command(flatten)]
         wait: Wait,
+        #[command(flatten)]
+        preview: Preview,
     },
     /// Set the kind of a disk. A storage class can be restricted to one kind with `class set --disks`.
     ///
@@ -57,6 +67,9 @@ pub(crate) enum DiskAction {
         disk: String,
         /// Kind of the disk: ssd, hdd or another word.
         kind: String,
+
+        #[command(flatten)]
+        preview: Preview,
     },
     /// Move all data off a disk in the background, so that the disk can be removed.
     ///
@@ -69,6 +82,8 @@ pub(crate) enum DiskAction {
 
         #[command(flatten)]
         wait: Wait,
+        #[command(flatten)]
+        preview: Preview,
     },
     /// Cancel a drain, so that the disk receives its share of the data again.
     Undrain {
@@ -105,6 +120,8 @@ pub(crate) enum DiskAction {
 
         #[command(flatten)]
         loss: Loss,
+        #[command(flatten)]
+        preview: Preview,
     },
 }
 
@@ -124,6 +141,8 @@ pub(crate) enum NodeAction {
 
         #[command(flatten)]
         wait: Wait,
+        #[command(flatten)]
+        preview: Preview,
     },
     /// Cancel a drain or a pending removal, so that the node's disks receive their share of the data again.
     Undrain {
@@ -146,6 +165,8 @@ pub(crate) enum NodeAction {
         loss: Loss,
         #[command(flatten)]
         wait: Wait,
+        #[command(flatten)]
+        preview: Preview,
     },
 }
 

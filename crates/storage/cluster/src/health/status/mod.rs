@@ -11,6 +11,7 @@
 mod assessment;
 mod evidence;
 mod findings;
+mod forecast;
 mod metadata;
 mod tolerances;
 mod unreadable;
