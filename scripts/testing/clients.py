@@ -11,10 +11,10 @@ from collections.abc import Sequence
 
 from . import rust
 from .report import Result
-from .run import ROOT, Finished, Run
+from .run import CORE_COUNT, ROOT, Finished, Run
 
 # The tests wait for much of their time, so there is one more worker than there are cores.
-WORKERS = ["--numprocesses", str(min((os.cpu_count() or 1) + 1, 8))]
+WORKERS = ["--numprocesses", str(min(CORE_COUNT + 1, 8))]
 # Above the ports of the clusters that tests create, and below those of their single servers.
 CLUSTER_PORT = "31000"
 LOG_PATTERNS = ["*.log", "*.out", "*.history", "log", "out"]
@@ -75,7 +75,8 @@ def pytest(run: Run, stage: str, *arguments: str, suffix: str = "", **environmen
 
 def on_one_node(run: Run, markers: str) -> None:
     """Runs the tests that `markers` selects and that may share the machine."""
-    pytest(run, "clients", "tests/blackbox", "-m", f"({markers}) and not exclusive", *WORKERS, "--dist=worksteal")
+    with run.half_of_cores():
+        pytest(run, "clients", "tests/blackbox", "-m", f"({markers}) and not exclusive", *WORKERS, "--dist=worksteal")
 
 
 def exclusive(run: Run, markers: str) -> None:

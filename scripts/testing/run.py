@@ -10,12 +10,13 @@ import subprocess
 import threading
 import time
 import traceback
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from .progress import Progress
 from .report import Report
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+CORE_COUNT = os.cpu_count() or 1
 
 
 class Stopped(Exception):
@@ -55,6 +56,8 @@ class Run:
         # The process groups that are running, each with the reason why it was killed.
         self.groups: dict[int, str] = {}
         self.numbers = itertools.count()
+        # One permit for each core. A Rust test holds one while it runs.
+        self.cores = threading.Semaphore(CORE_COUNT)
         # Reentrant, because a signal handler calls `stop`.
         self.lock = threading.RLock()
 
@@ -111,6 +114,17 @@ class Run:
         if not finished.succeeded:
             self.report.print(f"\n{finished.output}")
         self.report.add_stage(name, "passed" if finished.succeeded else "failed", finished.seconds, finished.cpu_seconds)
+
+    @contextlib.contextmanager
+    def half_of_cores(self) -> Iterator[None]:
+        """Keeps half of the cores free of Rust tests.
+
+        Linux divides the time equally between sessions. All servers of the black-box tests share one, and would miss their deadlines.
+        """
+        with contextlib.ExitStack() as permits:
+            for _ in range(CORE_COUNT // 2):
+                permits.enter_context(self.cores)
+            yield
 
     def concurrently(self, *lanes: Callable[[], object]) -> None:
         """Runs each lane in a thread until it ends or the run reaches its deadline."""

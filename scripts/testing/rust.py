@@ -4,13 +4,12 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import json
-import os
 import pathlib
 import time
 from collections.abc import Iterable, Mapping, Sequence
 
 from .report import Result
-from .run import Run
+from .run import CORE_COUNT, Run
 
 TEST_SECONDS_MAX = 900
 # The prefix of a test function or module that only the nightly tier runs.
@@ -97,13 +96,14 @@ def run_tests(run: Run, stage: str, tests: Sequence[Test], suffix: str = "", **e
     results: list[Result] = []
 
     def run_and_report(test: Test) -> None:
-        result = run_test(run, test, f"{test.suite.name}::{test.path}{suffix}", environment)
+        with run.cores:
+            result = run_test(run, test, f"{test.suite.name}::{test.path}{suffix}", environment)
         run.report.add(result)
         results.append(result)
 
     with (
         run.progress.stage(stage, lambda: f"{len(results)} of {len(tests)} done"),
-        concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool,
+        concurrent.futures.ThreadPoolExecutor(CORE_COUNT) as pool,
     ):
         list(pool.map(run_and_report, tests))
     has_failed = any(result.outcome == "failed" for result in results)

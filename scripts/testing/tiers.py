@@ -29,7 +29,7 @@ ALL = Selection(lambda test: not test.is_nightly, "not nightly", "on_cluster and
 REST = dataclasses.replace(
     ALL,
     rust=lambda test: ALL.rust(test) and test.suite.target not in BASIC_TARGETS,
-    one_node=f"({ALL.one_node}) and (exclusive or not basic)",
+    one_node=f"({ALL.one_node}) and (exclusive or (short and not basic))",
 )
 NIGHTLY = Selection(lambda test: True, "not older_binary", "not older_binary", random.getrandbits(32))
 
@@ -84,7 +84,7 @@ def quick(run: Run, since: str | None) -> None:
 
 
 def basic(run: Run) -> None:
-    """Runs the tests that `REST` omits. They need no more than the README's prerequisites."""
+    """Runs the basic tests, which `REST` omits. They need no more than the README's prerequisites."""
     suites: list[rust.Suite] = []
     # With `--workspace`, Cargo resolves the same features as in the other tiers, which therefore reuse this build.
     targets = ["--workspace", *(f"--test={target}" for target in BASIC_TARGETS)]

@@ -8,6 +8,7 @@ import contextlib
 import gc
 import itertools
 import os
+import pathlib
 
 import pytest
 
@@ -30,6 +31,7 @@ def pytest_addoption(parser):
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "basic: the README's `scripts/test` runs it; it needs no browser, broker or root")
+    config.addinivalue_line("markers", "short: short.txt lists its file, so `scripts/test rest` runs it")
     config.addinivalue_line("markers", "nightly: runs only in the nightly tier")
     config.addinivalue_line("markers", "older_binary: needs STONECROP_OLDER_BINARY; the nightly tier runs it once for each older release")
     config.addinivalue_line("markers", "before_0_7: that older release must predate 0.7, whose additions the test expects to be missing")
@@ -40,7 +42,14 @@ def pytest_configure(config):
 
 
 def pytest_collection_modifyitems(config, items):
-    """On a cluster, leaves the tests that use the shared server; on one that breaks, those of them that may retry."""
+    """Marks the short tests. On a cluster, leaves the tests that use the shared server; on one that breaks, those that may retry."""
+    folder = pathlib.Path(__file__).parent
+    short = {folder / name for name in (folder / "short.txt").read_text().splitlines() if not name.startswith("#")}
+    if missing := [str(path) for path in short if not path.is_file()]:
+        raise pytest.UsageError(f"short.txt lists missing files: {', '.join(missing)}")
+    for item in items:
+        if item.path in short:
+            item.add_marker("short")
 
     def chosen(item):
         if not config.getoption("cluster"):

@@ -23,6 +23,8 @@ MARKED_TESTS = """
 from pytest import mark
 
 def test_plain(): pass
+@mark.short
+def test_short(): pass
 @mark.basic
 def test_basic(): pass
 @mark.exclusive
@@ -115,7 +117,7 @@ def test_logs_are_kept_and_data_is_not(run, tmp_path):
     assert kept == ["a/server.log", "b/node1/log"]
 
 
-def test_the_basic_tier_and_the_rest_run_each_test_of_all_once(run, tmp_path, monkeypatch):
+def test_the_basic_tier_and_the_rest_run_each_basic_or_short_test_once(run, tmp_path, monkeypatch):
     (tmp_path / "test_sample.py").write_text(MARKED_TESTS)
     names = [*tiers.BASIC_TARGETS, "src", "object_store"]
     suites = [rust.Suite(tmp_path / "crate", name, tmp_path / name) for name in names]
@@ -125,7 +127,7 @@ def test_the_basic_tier_and_the_rest_run_each_test_of_all_once(run, tmp_path, mo
         return [suite for suite in suites if "--tests" in selection or f"--test={suite.target}" in selection]
 
     def sample_pytest(run, stage, _folder, *arguments):
-        real_pytest(run, stage, str(tmp_path / "test_sample.py"), "-o", "markers=basic\nnightly\nexclusive", *arguments[:2])
+        real_pytest(run, stage, str(tmp_path / "test_sample.py"), "-o", "markers=basic\nshort\nnightly\nexclusive", *arguments[:2])
         (run.work / f"{stage.replace(' ', '-')}.results").unlink()
 
     monkeypatch.setattr(rust, "build", build)
@@ -139,7 +141,7 @@ def test_the_basic_tier_and_the_rest_run_each_test_of_all_once(run, tmp_path, mo
     tiers.full(run, tiers.REST, tiers.TEST_PARTS)
     assert sorted(ran) == sorted(f"{name}::a" for name in names)
     assert len(run.report.results) == 4 and not run.report.has_failed
-    assert set(outcomes(run)) == {"test_basic", "test_plain", "test_exclusive", "test_both"}
+    assert set(outcomes(run)) == {"test_basic", "test_short", "test_exclusive", "test_both"}
 
 
 def test_progress_names_the_running_stages(run):

@@ -3,7 +3,7 @@
 use sim::FirstStarts;
 
 #[test]
-fn an_interrupted_first_start_or_join_leaves_one_store() {
+fn nightly_an_interrupted_first_start_or_join_leaves_one_store() {
     let cuts = FirstStarts { seed: 50, stride: 200 }.run().expect("there is one store, and every machine serves it");
     assert!(14 <= cuts, "only {cuts} starts were interrupted");
 }

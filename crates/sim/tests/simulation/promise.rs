@@ -9,7 +9,7 @@ fn check_runs(arguments: &[&str]) {
 }
 
 #[test]
-fn the_allowed_failures_lose_no_object() {
+fn nightly_the_allowed_failures_lose_no_object() {
     check_runs(&["--seed", "1", "--runs", "3", "--seconds", "4"]);
 }
 

@@ -32,7 +32,7 @@ fn snapshots_stay_as_they_were_whatever_happens() {
 
 /// Single-machine runs are fast, so they cover the most copies and garbage collection scans.
 #[test]
-fn no_copy_loses_its_bytes_on_one_machine() {
+fn nightly_no_copy_loses_its_bytes_on_one_machine() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "4", "--nodes", "1", "--seconds", "2", "--past"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
     check_rewrites(&text);
@@ -63,7 +63,7 @@ fn check_same_trace(seed: &str, nodes: &str) {
 }
 
 #[test]
-fn a_seed_gives_the_same_trace_in_two_processes() {
+fn nightly_a_seed_gives_the_same_trace_in_two_processes() {
     check_same_trace("2", "3");
 }
 
@@ -81,13 +81,13 @@ fn a_shadow_loses_nothing_of_either_store_and_ends() {
 }
 
 #[test]
-fn transactions_over_tables_are_neither_torn_nor_lost() {
+fn nightly_transactions_over_tables_are_neither_torn_nor_lost() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "4", "--tables"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
-fn sites_end_the_same_and_their_status_is_true_at_each_step() {
+fn nightly_sites_end_the_same_and_their_status_is_true_at_each_step() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "12", "--sites"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
     check_rewrites(&text);

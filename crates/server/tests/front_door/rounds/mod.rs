@@ -321,7 +321,7 @@ async fn a_takeover_must_be_requested_and_applies_only_once() {
 }
 
 #[tokio::test]
-async fn an_interrupted_takeover_removes_no_version_before_a_lasting_snapshot_has_it() {
+async fn nightly_an_interrupted_takeover_removes_no_version_before_a_lasting_snapshot_has_it() {
     for level in [8, meta::level::HIGHEST] {
         for count in 0.. {
             let there = Door::open_with(Env::real(), |config| config.meta.highest_level = level).await;

@@ -132,7 +132,7 @@ async fn a_pair_without_its_base_changes_nothing_until_the_right_disks_return() 
 }
 
 #[tokio::test]
-async fn an_interrupted_recovery_keeps_the_chosen_side_and_preserves_the_other() {
+async fn nightly_an_interrupted_recovery_keeps_the_chosen_side_and_preserves_the_other() {
     let outcomes: [(_, &[&str]); 3] = [
         (Recovery::Local, &["b", "here", "later"]),
         (Recovery::Remote, &["a", "later", "there"]),

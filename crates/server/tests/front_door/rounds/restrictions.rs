@@ -115,7 +115,7 @@ async fn the_copy_of_a_shared_object_follows_its_acl_and_is_no_more_public_than_
 }
 
 #[tokio::test]
-async fn a_new_pair_of_equal_buckets_is_proven_only_after_it_has_sent_an_earlier_revocation() {
+async fn nightly_a_new_pair_of_equal_buckets_is_proven_only_after_it_has_sent_an_earlier_revocation() {
     for is_sent in [true, false] {
         let clusters = Clusters::open().await;
         let (from, to) = clusters.in_direction(is_sent);

@@ -394,7 +394,7 @@ async fn a_backlog_is_packed_on_disks_that_refuse_new_shards_for_the_sake_of_the
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bundles_with_few_dead_members_are_rewritten_on_disks_that_refuse_new_shards() {
+async fn nightly_bundles_with_few_dead_members_are_rewritten_on_disks_that_refuse_new_shards() {
     let files = SimFiles::new(1);
     for path in (0..6).map(disk_path) {
         files.mount(&path);

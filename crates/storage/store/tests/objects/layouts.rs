@@ -83,7 +83,7 @@ async fn destroy_shards(node: &Node, count: u8) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_paused_download_continues_in_each_new_layout() {
+async fn nightly_a_paused_download_continues_in_each_new_layout() {
     let body = mixed(9 * MIB + 17);
     for protection in [None, Some(Protection::S3)] {
         let mut node = start().await;

@@ -82,7 +82,7 @@ async fn run_passes(maintenance: &Maintenance) -> RewriteReport {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_change_of_the_profile_leaves_the_shards_of_a_fresh_store() {
+async fn nightly_each_change_of_the_profile_leaves_the_shards_of_a_fresh_store() {
     let objects = objects(16);
     let node = node_with(&objects, 12, "1+0").await;
     let appended = || node.cluster.topology().local_disks().map(|disk| disk.stats().appended_bytes).sum::<u64>();
@@ -292,7 +292,7 @@ async fn rewrite_full_disks(disk_count: usize, old: &str, percent: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_store_whose_first_disk_is_full_gets_parity_on_further_disks() {
+async fn nightly_a_store_whose_first_disk_is_full_gets_parity_on_further_disks() {
     rewrite_full_disks(1, "1+0", 100).await;
 }
 
@@ -354,7 +354,7 @@ async fn the_background_tasks_finish_two_changes_while_objects_are_overwritten()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave() {
+async fn nightly_old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave() {
     let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("1+1", Node::config()) };
     let (mut world, objects) = (World::start(settings, 4, 1).await, objects(32));
     for (key, body) in &objects {

@@ -45,7 +45,7 @@ async fn a_metadata_node_keeps_the_second_copy_until_a_server_can_take_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_metadata_node_keeps_half_of_its_disk_free() {
+async fn nightly_a_metadata_node_keeps_half_of_its_disk_free() {
     const CAPACITY: u64 = 256 << 20;
     let world = without_a_server().await;
     let (server, witness) = (&world.members[0], &world.members[1]);
