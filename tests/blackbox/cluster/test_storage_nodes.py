@@ -95,7 +95,8 @@ def test_each_metadata_node_serves_objects_whose_shards_are_on_storage_nodes(nod
     for node in nodes.metadata:
         check_objects(node.client(**SDK_RETRIES), nodes.objects)
     disks = wait_until(lambda: (seen := nodes.operator.overview()["disks"]) and all(disk["usage"] for disk in seen) and seen)
-    assert {disk["path"] for disk in disks if disk["usage"]["live"]} == {str(node.disks[0]) for node in nodes.storage}
+    # The packs of the metadata count too, and are smaller than two shards.
+    assert {disk["path"] for disk in disks if SIZE <= disk["usage"]["live"]} == {str(node.disks[0]) for node in nodes.storage}
     assert [node for node in nodes.storage if any(node.disks[0].glob("meta/*"))] == []
     assert [path for node in nodes.storage for path in node.disks[0].glob("*.toml")] == []
 
