@@ -342,8 +342,8 @@ impl Controller {
         let there: BTreeSet<DiskId> = disks().filter(|(_, entry)| is_responsive(entry)).map(|(id, _)| *id).collect();
         let now = self.env.clock.monotonic();
         let is_recent = |looked: &Duration| now.saturating_sub(*looked) < SCAN_INTERVAL;
-        if there.is_empty() || self.needed_at.get(&node).is_some_and(is_recent) {
-            return Ok(!there.is_empty());
+        if !there.is_empty() && self.needed_at.get(&node).is_some_and(is_recent) {
+            return Ok(true);
         }
         if let Some(index) = unused_from
             && copied_up_to(&consensus, index).await? < index
@@ -351,7 +351,10 @@ impl Controller {
             self.unused_from.insert(node, index);
             return Ok(true);
         }
-        let found = find_use(&self.env, self.consensus.as_ref(), &self.tables, &there).await?;
+        let found = match there.is_empty() {
+            true => None,
+            false => find_use(&self.env, self.consensus.as_ref(), &self.tables, &there).await?,
+        };
         if let Some(Use::Substitutes(shards)) = found {
             tracing::info!(
                 node = node.0,
@@ -361,7 +364,7 @@ impl Controller {
             self.needed_at.insert(node, now);
         }
         if found.is_none() && unused_from.is_none() {
-            // The copies on storage nodes may still reference the disks (I37).
+            // The copies on storage nodes may still reference the disks, which are erased on their return (I37).
             let index = consensus.read().await?.index;
             self.unused_from.insert(node, index);
             return Ok(copied_up_to(&consensus, index).await? < index);

@@ -180,18 +180,18 @@ impl SafetyChecks<'_> {
         if node == self.cluster.node() {
             self.refuse_last_prepared(disk).await?;
         }
-        if !is_present {
-            // An absent disk can be removed: its shards count as lost, and are rebuilt from the other shards.
-            return Ok(());
+        // An absent disk can be removed: its shards count as lost, and are rebuilt from the other shards.
+        if is_present {
+            self.refuse_mirror(node, disk).await?;
+            let Cluster { env, consensus, tables, .. } = self.cluster;
+            match find_use(env, consensus.as_ref(), tables, &BTreeSet::from([disk])).await? {
+                Some(Use::Slots(slots)) => return Err(Error::DiskInUse { disk, slots }),
+                Some(Use::Substitutes(shards)) => return Err(Error::SubstitutesLeft { disk, shards }),
+                None => {}
+            }
         }
-        self.refuse_mirror(node, disk).await?;
-        let Cluster { env, consensus, tables, .. } = self.cluster;
-        match find_use(env, consensus.as_ref(), tables, &BTreeSet::from([disk])).await? {
-            Some(Use::Slots(slots)) => Err(Error::DiskInUse { disk, slots }),
-            Some(Use::Substitutes(shards)) => Err(Error::SubstitutesLeft { disk, shards }),
-            // The copies on storage nodes may still reference the disk (I37).
-            None => self.cluster.await_copies().await.map(drop),
-        }
+        // The copies on storage nodes may still reference the disk, and an absent one is erased on its return (I37).
+        self.cluster.await_copies().await.map(drop)
     }
 
     /// Refuses to remove a disk that responds, unless its `node` confirms that it needs no mirror there.
