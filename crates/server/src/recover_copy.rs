@@ -56,8 +56,8 @@ fn next_steps(MetadataCopy { node, role, address, others, .. }: &MetadataCopy) -
     let deletion = |other| format!("  stonecrop admin node delete {other}\n");
     format!(
         "The copy is verified. The directories now belong to node {}, which was at {address}, and is the only voter.\n\
-         Copy your saved encryption-key.toml into one of them. Start the node with --role {role} and the settings of a \
-         metadata node.\n\
+         Copy your saved encryption-key.toml into one of them. Start the node with --role {role}, the root credentials \
+         and the settings of a metadata node.\n\
          Let new machines join in place of the other lost ones. Then remove what is lost, and keep it off:\n\
          {}  stonecrop admin disk delete ID   (for each absent disk of this node)\n\
          Check the objects, and then run `stonecrop admin metadata confirm`.\n",

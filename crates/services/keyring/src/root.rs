@@ -99,7 +99,9 @@ impl Keyring {
             // If no stored copy of the root credentials is current, consider all: a rotation was interrupted, or the
             // operator returns to the stored credentials.
             let candidates = stored.current(&ROOT).map_or(&stored.copies[..], std::slice::from_ref);
-            if candidates.iter().any(|copy| is_same(copy, &pair) || is_rotated(copy)) {
+            // Metadata from a storage node has only their fingerprint.
+            let is_recorded = stored.fingerprint.as_ref().is_some_and(|it| *it == fingerprint_of(&ROOT, &pair));
+            if is_recorded || candidates.iter().any(|copy| is_same(copy, &pair) || is_rotated(copy)) {
                 self.replace(&ROOT, &pair).await?;
             } else if stored.is_blank() {
                 self.cluster.agree(&fingerprint_document(CONFIGURED), Some(b"configured".to_vec())).await?;

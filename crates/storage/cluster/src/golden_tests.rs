@@ -97,7 +97,7 @@ fn release_of(method: Method) -> FeatureLevel {
         | Method::ClusterState
         | Method::Query
         | Method::Relay => 8,
-        Method::Erasure | Method::InspectDirectory => 9,
+        Method::Erasure | Method::InspectDirectory | Method::OfferCopy => 9,
         _ => level::FIRST,
     }
 }

@@ -25,7 +25,7 @@ mod sim;
 
 pub use engine::{
     Agreement, Committed, Durable, EffectsMark, FetchedSnapshot, MetaConfig, MetaEngine, MetaScrub, MetaSpace,
-    MirrorHealth, MirrorUsage, Opened, PageRequest, PageSource, PagesFuture, PrefetchCounts, SnapshotHeader,
+    MirrorHealth, MirrorUsage, Opened, PageRequest, PageSource, PagesFuture, PrefetchCounts, Secrets, SnapshotHeader,
 };
 pub use error::{Error, Result};
 pub use log::{Done, LogCopy, LogEntry, LogId, LogState, MetaLog};

@@ -42,6 +42,7 @@ mod testing;
 #[expect(clippy::cast_possible_truncation, reason = "the tests' numbers are small")]
 mod tests;
 mod tree;
+mod unstored;
 pub mod varint;
 
 pub use collect::collect;
@@ -57,3 +58,4 @@ pub use root::RootRef;
 pub use store::{Caches, PageSink, PageStore, Written};
 pub use summary::{Summarize, Summary};
 pub use tree::{Edit, Progress, Tree};
+pub use unstored::Unstored;

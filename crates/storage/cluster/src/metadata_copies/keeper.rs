@@ -260,7 +260,7 @@ impl CopyKeeper {
     async fn offer(&self, node: NodeId, wanted: u64) -> Option<(SnapshotHeader, u64)> {
         let report = self.peers.call(node, Call::new(Method::Metadata, &(), OFFER_DEADLINE / 10)).await.ok()?;
         let size = report.parse::<MetadataReport>(node).ok()?.stored_bytes;
-        let offer = self.peers.call(node, Call::new(Method::Offer, &wanted, OFFER_DEADLINE)).await.ok()?;
+        let offer = self.peers.call(node, Call::new(Method::OfferCopy, &wanted, OFFER_DEADLINE)).await.ok()?;
         let header = offer.parse::<Option<SnapshotHeader>>(node).ok()??;
         let generation = header.applied().term / TERMS;
         (generation == self.remote.state.generation()).then_some((header, size))

@@ -8,6 +8,7 @@
 //!    that made them needless. The steps of a rotation of the CA or of the master key wait likewise.
 //! 5. A holder that is too slow records no index, and the leader removes a silent one. Neither then delays anything.
 //! 6. A copy of another history, or of a former holder, is set aside for the quarantine.
+//! 7. A copy has neither the master key nor the root credentials, so a holder's disk decrypts nothing.
 //!
 //! `holders` has the document, and performs no I/O. `keeper` is the job of a storage node, and `directory` handles its
 //! files. `recovery` makes a metadata node from a copy.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::CoveragePoint;
-use meta_engine::{MetaEngine, PageRequest, PageSource, PagesFuture, SnapshotHeader};
+use meta_engine::{MetaEngine, PageRequest, PageSource, PagesFuture, Secrets, SnapshotHeader};
 use openraft::raft::SnapshotResponse;
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ pub(crate) struct Source {
 
 impl TransferHandler {
     /// The RPC methods for snapshot transfer that this handler serves.
-    pub(crate) const METHODS: [Method; 3] = [Method::RaftSnapshot, Method::Offer, Method::Pages];
+    pub(crate) const METHODS: [Method; 4] = [Method::RaftSnapshot, Method::Offer, Method::OfferCopy, Method::Pages];
 
     /// Fetches and installs the announced metadata snapshot, and returns Raft's response. Returns `None` if either step
     /// fails.
@@ -65,8 +65,9 @@ impl TransferHandler {
     async fn respond(&self, from: NodeId, call: Call) -> Option<Response> {
         match call.method {
             Method::RaftSnapshot => Some(Response::new(&self.take_over(from, call.parse()?).await)),
-            Method::Offer => {
-                let header = self.engine.snapshot_since(call.parse()?).await;
+            Method::Offer | Method::OfferCopy => {
+                let secrets = if call.method == Method::Offer { Secrets::Included } else { Secrets::Omitted };
+                let header = self.engine.snapshot_since(call.parse()?, secrets).await;
                 Some(Response::new(&header.unwrap_or_else(|error| {
                     tracing::warn!(%error, node = from.0, "cannot take a snapshot of the metadata");
                     None

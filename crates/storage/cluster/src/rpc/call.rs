@@ -51,6 +51,8 @@ pub(crate) enum Method {
     ReadPosition,
     /// Requests the header of the latest metadata snapshot. The pages are fetched with [`Method::Pages`].
     Offer,
+    /// As [`Method::Offer`], without the secrets, for a copy on a storage node. Used from feature level 9 on.
+    OfferCopy,
     /// Fetches pages of the metadata's trees.
     Pages,
     /// A message of the failure detector.
@@ -124,7 +126,7 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 47] = [
+    pub(crate) const ALL: [Self; 48] = [
         Self::Join,
         Self::JoinWithRole,
         Self::Introduce,
@@ -139,6 +141,7 @@ impl Method {
         Self::ReadIndex,
         Self::ReadPosition,
         Self::Offer,
+        Self::OfferCopy,
         Self::Pages,
         Self::Gossip,
         Self::Addresses,
@@ -191,6 +194,7 @@ impl Method {
             Self::ReadIndex => "meta/read-index",
             Self::ReadPosition => "meta/read-position",
             Self::Offer => "meta/offer",
+            Self::OfferCopy => "meta/offer-copy",
             Self::Pages => "meta/pages",
             Self::Gossip => "node/gossip",
             Self::Addresses => "node/addresses",
@@ -262,7 +266,7 @@ impl Method {
             Self::Readability | Self::ClusterState | Self::Relay | Self::Erasure | Self::InspectDirectory => {
                 Class::Metadata
             }
-            Self::Query => Class::Bulk,
+            Self::Query | Self::OfferCopy => Class::Bulk,
             Self::RaftAppendNext | Self::RaftConfirm | Self::ReadPosition => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::SlowDisks | Self::Space => Class::Metadata,

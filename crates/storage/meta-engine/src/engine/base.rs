@@ -132,10 +132,15 @@ pub(super) fn roots_of(forest: &Tree) -> Result<Vec<(TreeId, RootRef)>> {
 
 /// Returns the hash of all metadata records. It does not depend on page locations, so it is comparable between nodes.
 pub(super) fn state_hash(forest: &Tree) -> Result<[u8; 32]> {
+    Ok(hash_of_roots(&roots_of(forest)?))
+}
+
+/// As [`state_hash`], for the `roots` of a forest.
+pub(super) fn hash_of_roots(roots: &[(TreeId, RootRef)]) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new_derive_key(STATE_CONTEXT);
-    for (id, root) in roots_of(forest)? {
+    for (id, root) in roots {
         hasher.update(&id.encode());
         hasher.update(root.hash.as_bytes());
     }
-    Ok(*hasher.finalize().as_bytes())
+    *hasher.finalize().as_bytes()
 }

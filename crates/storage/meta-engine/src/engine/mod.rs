@@ -85,7 +85,7 @@ use self::effects::{EffectsHash, EntryEffects};
 pub use self::scrub::MetaScrub;
 use self::scrub::scrub_after;
 pub use self::snapshot_fetch::{FetchedSnapshot, PageSource, PagesFuture};
-pub use self::snapshot_source::{PageRequest, SnapshotHeader};
+pub use self::snapshot_source::{PageRequest, Secrets, SnapshotHeader};
 pub use self::space::{MetaSpace, MirrorUsage};
 use self::worker::Job;
 use crate::error::{Error, Result};

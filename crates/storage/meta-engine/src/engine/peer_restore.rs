@@ -65,21 +65,4 @@ impl MetaEngine {
         let core = self.core.clone();
         self.env.blocking(move || core.storage.forget_damage()).await
     }
-
-    /// Returns a snapshot that includes entry `index`, flushing first if necessary. Returns `None` if that entry has
-    /// not been applied.
-    ///
-    /// # Errors
-    ///
-    /// As [`MetaEngine::snapshot`] and [`MetaEngine::flush`].
-    pub async fn snapshot_since(&self, index: u64) -> Result<Option<SnapshotHeader>> {
-        let is_newer =
-            |header: &Option<SnapshotHeader>| header.as_ref().is_some_and(|header| index <= header.applied().index);
-        let header = self.snapshot().await?;
-        if is_newer(&header) {
-            return Ok(header);
-        }
-        self.flush().await?;
-        Ok(self.snapshot().await?.filter(|header| index <= header.applied().index))
-    }
 }

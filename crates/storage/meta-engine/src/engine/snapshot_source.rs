@@ -9,13 +9,13 @@ use bytes::Bytes;
 use env::Clock;
 use meta::TreeId;
 use meta::level::{FeatureLevel, OWN_MANIFESTS};
-use meta::query::nearest_relatives;
+use meta::query::{nearest_relatives, secret_keys};
 use parking_lot::Mutex;
-use prolly::RootRef;
+use prolly::{Edit, RootRef, Unstored};
 use serde::{Deserialize, Serialize};
 
 use super::MetaEngine;
-use super::base::{Base, roots_of};
+use super::base::{Base, hash_of_roots, roots_of};
 use super::effects::EffectsHash;
 use super::layers::{Layers, Marks};
 use crate::error::{Error, Result};
@@ -30,6 +30,15 @@ const LEASE_TIME: Duration = Duration::from_secs(120);
 const LEASE_TIME_MIN: Duration = Duration::from_secs(5);
 /// No further page of a snapshot is added to a response of this size, in bytes. One large value may exceed it by 8 MiB.
 const RESPONSE_BYTES_MAX: usize = 2 << 20;
+
+/// Whether a snapshot has the records of [`secret_keys`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Secrets {
+    /// The snapshot is the whole state, as a member of Raft needs it.
+    Included,
+    /// No page of the snapshot has them.
+    Omitted,
+}
 
 /// Describes a snapshot that another node can fetch. The header does not pin the snapshot. If its pages are gone, the
 /// fetching node must request a newer header.
@@ -57,7 +66,7 @@ pub struct PageRequest {
 impl SnapshotHeader {
     /// Builds the snapshot header for the root `record`, or returns `None` if no log entry was applied. Reads the roots
     /// of all trees.
-    fn new(record: &RootRecord, base: &Arc<Base>) -> Result<Option<Self>> {
+    fn new(record: &RootRecord, base: &Arc<Base>, secrets: Secrets) -> Result<Option<Self>> {
         let Some(applied) = record.applied else { return Ok(None) };
         let relatives = match record.level {
             ..OWN_MANIFESTS => BTreeMap::new(),
@@ -69,13 +78,20 @@ impl SnapshotHeader {
             encoded.extend(relatives.get(&id).into_iter().flat_map(|relative| relative.encode()));
             (id.encode(), encoded)
         };
+        let (mut roots, mut state) = (roots_of(base.forest())?, record.state_hash);
+        if secrets == Secrets::Omitted
+            && let Some((_, root)) = roots.iter_mut().find(|(id, _)| *id == TreeId::Internal)
+        {
+            *root = without_secrets(base)?.0;
+            state = hash_of_roots(&roots);
+        }
         Ok(Some(Self {
             number: record.number,
             applied,
             membership: record.membership.clone(),
             effects: record.effects_hash,
-            state: record.state_hash,
-            trees: roots_of(base.forest())?.into_iter().map(encoded).collect(),
+            state,
+            trees: roots.into_iter().map(encoded).collect(),
         }))
     }
 
@@ -128,6 +144,14 @@ impl SnapshotHeader {
     }
 }
 
+/// Returns the root of the internal tree without the secrets, and the pages of both variants of all trees.
+fn without_secrets(base: &Base) -> Result<(RootRef, Unstored)> {
+    let (keys, mut pages) = (secret_keys(), Unstored::new(base.ground().packs.clone()));
+    let edits = keys.each_ref().map(|key| Edit { key, value: None });
+    let (tree, _) = base.tree(TreeId::Internal)?.apply(&edits, &mut pages)?;
+    Ok((*tree.root(), pages))
+}
+
 /// A tree of a metadata snapshot, as the serving node offers it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OfferedTree {
@@ -145,8 +169,27 @@ impl MetaEngine {
     ///
     /// [`Error::Trees`] when it cannot be read.
     pub async fn snapshot(&self) -> Result<Option<SnapshotHeader>> {
+        self.newest_snapshot(Secrets::Included).await
+    }
+
+    /// Returns a snapshot that includes entry `index`, flushing first if necessary. Returns `None` if that entry has
+    /// not been applied.
+    ///
+    /// # Errors
+    ///
+    /// As [`MetaEngine::snapshot`] and [`MetaEngine::flush`].
+    pub async fn snapshot_since(&self, index: u64, secrets: Secrets) -> Result<Option<SnapshotHeader>> {
+        let is_newer = |header: &SnapshotHeader| index <= header.applied().index;
+        if let Some(header) = self.newest_snapshot(secrets).await?.filter(is_newer) {
+            return Ok(Some(header));
+        }
+        self.flush().await?;
+        Ok(self.newest_snapshot(secrets).await?.filter(is_newer))
+    }
+
+    async fn newest_snapshot(&self, secrets: Secrets) -> Result<Option<SnapshotHeader>> {
         let core = self.core.clone();
-        self.env.blocking(move || core.snapshots.newest()).await
+        self.env.blocking(move || core.snapshots.newest(secrets)).await
     }
 
     /// Handles a request from the [`PageSource`](super::PageSource) of a fetching node. The first request pins the
@@ -195,9 +238,9 @@ impl SnapshotSource {
     }
 
     /// Returns the header of the newest snapshot, if there is one. Blocks.
-    pub(super) fn newest(&self) -> Result<Option<SnapshotHeader>> {
+    fn newest(&self, secrets: Secrets) -> Result<Option<SnapshotHeader>> {
         let Some((record, base)) = self.state.lock().newest.clone() else { return Ok(None) };
-        SnapshotHeader::new(&record, &base)
+        SnapshotHeader::new(&record, &base, secrets)
     }
 
     /// Handles another node's request for pages of a snapshot. Blocks.
@@ -207,7 +250,7 @@ impl SnapshotSource {
     /// [`Error::SnapshotGone`], [`meta::Error::Overloaded`], or [`Error::Trees`] if the request is malformed.
     pub(super) fn serve(&self, request: &PageRequest) -> Result<Bytes> {
         let base = self.lease(request.number)?;
-        Ok(prolly::sync::respond(base.ground().packs.as_ref(), &request.wants, RESPONSE_BYTES_MAX)?.into())
+        Ok(prolly::sync::respond(&without_secrets(&base)?.1, &request.wants, RESPONSE_BYTES_MAX)?.into())
     }
 
     /// Returns the snapshot with this number, and takes or renews its lease.

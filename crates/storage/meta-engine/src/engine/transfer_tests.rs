@@ -102,6 +102,32 @@ fn diverge(opened: &Opened, index: u64) {
 }
 
 #[test]
+fn a_snapshot_without_secrets_lacks_only_those() {
+    let (from, copy) = (leader(30), open(&new_files(2, 2), 2).unwrap());
+    let secrets = meta::query::secret_keys();
+    for index in 31..34 {
+        // The neighbours of the secrets fill several pages, and some have blobs.
+        let neighbours = (0..400_usize).map(|it| [secrets[it % 2].as_slice(), &it.to_be_bytes()].concat());
+        let keys = Vec::from_iter(neighbours.chain(secrets.clone()));
+        let put = |(number, key): (usize, &Vec<u8>)| Edit::Put {
+            tree: TreeId::Internal,
+            key: key.clone().into(),
+            value: vec![index; if number % 50 == 7 { 2000 } else { 100 }].into(),
+        };
+        let edits: Edits = keys.iter().enumerate().map(put).collect();
+        from.engine.change(id(index.into()), &[edits], |_, edits| Ok(((), edits.clone()))).unwrap();
+        let header = block_on(from.engine.snapshot_since(index.into(), Secrets::Omitted)).unwrap().unwrap();
+        let fetched = block_on(copy.engine.fetch_snapshot(&header, &Road::new(&from, u64::MAX))).unwrap();
+        block_on(copy.engine.install_snapshot(fetched)).unwrap();
+        for key in &keys {
+            let [whole, copied] = [&from, &copy].map(|it| it.engine.view().get(TreeId::Internal, key).unwrap());
+            assert!(whole.is_some());
+            assert_eq!(copied, whole.filter(|_| !secrets.contains(key)));
+        }
+    }
+}
+
+#[test]
 fn a_node_takes_over_a_state_wherever_its_own_is() {
     let from = leader(201);
     for (index, has_diverged) in [(0, false), (30, false), (30, true), (189, false)] {
@@ -317,7 +343,7 @@ fn what_is_damaged_in_every_copy_is_taken_from_another_node() {
         let damaged_config = MetaConfig { may_restore_from_peer: true, ..config() };
         let opened = open_in(&env_of(&files, 10), damaged_config).unwrap();
         assert!(opened.engine.is_damaged(), "the next start knows it: {context}");
-        let newest = block_on(from.engine.snapshot_since(30)).unwrap().unwrap();
+        let newest = block_on(from.engine.snapshot_since(30, Secrets::Included)).unwrap().unwrap();
         block_on(opened.engine.restore_from_peer(&newest, &Road::new(&from, u64::MAX))).unwrap();
         assert!(!finds_loss(&opened), "{context}");
         check_taken_over(&opened, &from, 60, &context);
@@ -328,7 +354,10 @@ fn what_is_damaged_in_every_copy_is_taken_from_another_node() {
         check_recovered(&opened, replay(&opened).unwrap(), (72, 72), &context);
         block_on(opened.engine.close());
     }
-    assert!(block_on(from.engine.snapshot_since(61)).unwrap().is_none(), "nobody gives what he does not have");
+    assert!(
+        block_on(from.engine.snapshot_since(61, Secrets::Included)).unwrap().is_none(),
+        "nobody gives what he does not have"
+    );
     block_on(from.engine.close());
 }
 

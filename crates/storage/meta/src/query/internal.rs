@@ -31,6 +31,12 @@ pub struct RepairEntry {
     pub missing: BTreeSet<u8>,
 }
 
+/// Returns the keys of the documents with a cluster's first master key and its generated root credentials, in ascending
+/// order. They are in [`TreeId::Internal`], and nothing refers to them.
+pub fn secret_keys() -> [Vec<u8>; 2] {
+    ["agreed/encryption-key", "agreed/root-credentials"].map(keys::document)
+}
+
 /// Returns the document with this name.
 ///
 /// # Errors

@@ -61,7 +61,7 @@ pub use imported_id::{has_imported_ids, imported_id, imported_version, public_id
 pub use internal::{
     RepairEntry, are_manifests_gathered, document, documents, group_fence, intent_epochs, is_blank, is_referenced,
     last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, result_count, result_counts,
-    retired_segments, segment_of, segments, unreferenced_since, write_record,
+    retired_segments, secret_keys, segment_of, segments, unreferenced_since, write_record,
 };
 pub(crate) use layout::later_layout;
 pub use layout::{LiveWrite, deletions, forwarded_layout, live_write, live_writes, write_entry, write_of_layout};
