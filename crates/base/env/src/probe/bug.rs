@@ -138,6 +138,10 @@ pub enum Bug {
     LostEntriesForgotten,
     /// Injected bug: a node treats its own clock as confirmed time, regardless of the other nodes' clocks.
     OwnClockProven,
+    /// Injected bug: a boot raises the ceiling of the confirmed time to the hardware clock.
+    PreviousBootConfirms,
+    /// Injected bug: the confirmed time follows a step of a time service, or of most clocks, at once.
+    ConfirmedTimeLeaps,
     /// Injected bug: a deletion in a shadow bucket leaves no tombstone, so the migration source's object reappears.
     ShadowForgetsDeletions,
     /// Injected bug: conditional writes ignore objects that exist only in the migration source.
@@ -255,7 +259,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 122] = [
+    pub const ALL: [Self; 124] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -323,6 +327,8 @@ impl Bug {
         Self::RefusalsFinal,
         Self::LostEntriesForgotten,
         Self::OwnClockProven,
+        Self::PreviousBootConfirms,
+        Self::ConfirmedTimeLeaps,
         Self::ShadowForgetsDeletions,
         Self::ShadowConditionsLocal,
         Self::ShadowOverwrites,

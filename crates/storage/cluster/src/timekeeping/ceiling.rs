@@ -1,5 +1,7 @@
 //! [`Ceiling`]: the latest time that a node can confirm, whatever the clocks show (decision 0008). Performs no I/O.
 
+use env::Bug;
+
 use super::ERROR_MILLIS;
 
 /// The longest downtime that a boot makes up at once, in milliseconds.
@@ -36,7 +38,8 @@ impl Ceiling {
         let downtime = self.lag_before_boot.take().map(|lag| witness.saturating_sub(self.time).saturating_sub(lag));
         self.time += downtime.filter(|downtime| *downtime <= DOWNTIME_MAX).unwrap_or(0);
         let step = elapsed.min(STEP_MAX);
-        self.time = witness.clamp(self.time - step, self.time.saturating_add(step));
+        let rise = if Bug::ConfirmedTimeLeaps.is_injected() { u64::MAX } else { step };
+        self.time = witness.clamp(self.time - step, self.time.saturating_add(rise));
     }
 
     /// Returns to `date`, at which a period has begun, unless the difference is within the tolerance.

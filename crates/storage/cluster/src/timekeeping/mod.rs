@@ -305,6 +305,9 @@ impl Reading {
             // The downtime is unknown, so it does not advance the ceiling.
             (self.boot, self.boot_millis) = (boot, millis(clock.boot_time()));
             self.ceiling.boot(self.clock);
+            if Bug::PreviousBootConfirms.is_injected() {
+                self.ceiling.time = self.ceiling.time.max(clock.now().0);
+            }
         }
         self.advance(clock, None);
         self
