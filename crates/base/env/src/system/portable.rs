@@ -1,4 +1,4 @@
-//! The system for macOS, made of POSIX calls. Only the sync and the boot id use calls of macOS itself.
+//! The system for macOS, made of POSIX calls. Only the sync, the boot id and the time use calls of macOS itself.
 
 use std::fs::{self, File};
 use std::io;
@@ -61,6 +61,18 @@ impl System for Portable {
             unsafe { libc::sysctlbyname(name, text.as_mut_ptr().cast(), &raw mut size, std::ptr::null_mut(), 0) };
         let text = std::ffi::CStr::from_bytes_until_nul(&text).ok().filter(|_| status == 0)?;
         u128::from_str_radix(&text.to_str().ok()?.replace('-', ""), 16).ok()
+    }
+
+    #[cfg(target_vendor = "apple")]
+    #[expect(unsafe_code, reason = "`ntp_gettime` has no safe wrapper")]
+    fn synchronized_time(&self) -> Option<crate::UnixMillis> {
+        // SAFETY: `ntptimeval` consists of integers, for which zeros are valid.
+        let mut clock: libc::ntptimeval = unsafe { std::mem::zeroed() };
+        // SAFETY: the pointer is to an `ntptimeval` of our own, which the call only fills.
+        let state = unsafe { libc::ntp_gettime(&raw mut clock) };
+        let is_synchronized = state != -1 && clock.time_state != libc::TIME_ERROR;
+        let millis = clock.time.tv_sec * 1000 + clock.time.tv_nsec / 1_000_000;
+        u64::try_from(millis).ok().filter(|_| is_synchronized).map(crate::UnixMillis)
     }
 }
 

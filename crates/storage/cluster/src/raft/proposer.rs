@@ -58,10 +58,10 @@ impl Proposer {
         {
             return ProposalOutcome::Nothing;
         }
-        let Times { confirmed, date, .. } = self.times();
+        let times @ Times { confirmed, date, .. } = self.times();
         // The commands that a quota limits are those that create versions. A deletion can make one noncurrent.
         if commands.iter().any(|(command, _)| command.is_limited_by_quota() || command.deletion().is_some()) {
-            self.timekeeper.note_dated(date);
+            self.timekeeper.note_dated(times);
         }
         let command_count = commands.len();
         let (seen, view) = (settled.load(Relaxed), self.engine.view());

@@ -31,22 +31,40 @@ impl Ceiling {
         self.lag_before_boot = Some(clock.saturating_sub(self.time));
     }
 
-    /// Adds the uptime that has `elapsed`. A `witness` of the time can double that amount, or cancel it.
+    /// Gives up adding the downtime of the last boot at once.
+    pub(super) fn forget_boot(&mut self) {
+        self.lag_before_boot = None;
+    }
+
+    /// Adds the uptime that has `elapsed`. A `witness` of the time can double that amount, or cancel it. A witness that
+    /// is far behind is ignored, because the ceiling then dates the objects.
     pub(super) fn advance(&mut self, elapsed: u64, witness: Option<u64>) {
         self.time = self.time.saturating_add(elapsed);
         let Some(witness) = witness else { return };
         let downtime = self.lag_before_boot.take().map(|lag| witness.saturating_sub(self.time).saturating_sub(lag));
         self.time += downtime.filter(|downtime| *downtime <= DOWNTIME_MAX).unwrap_or(0);
+        if self.is_far_ahead_of(witness) {
+            return;
+        }
         let step = elapsed.min(STEP_MAX);
         let rise = if Bug::ConfirmedTimeLeaps.is_injected() { u64::MAX } else { step };
         self.time = witness.clamp(self.time - step, self.time.saturating_add(rise));
     }
 
-    /// Returns to `date`, at which a period has begun, unless the difference is within the tolerance.
-    pub(super) fn lower(&mut self, date: u64) {
-        if ERROR_MILLIS < self.time.saturating_sub(date) {
-            self.time = date;
+    /// Returns the time at which a period starts while the clocks show `clock`.
+    pub(super) fn date(self, clock: u64) -> u64 {
+        if self.is_far_ahead_of(clock) { self.time } else { clock }
+    }
+
+    /// Returns to `time`, unless the difference is within the tolerance.
+    pub(super) fn lower(&mut self, time: u64) {
+        if self.is_far_ahead_of(time) {
+            self.time = time;
         }
+    }
+
+    fn is_far_ahead_of(self, time: u64) -> bool {
+        ERROR_MILLIS < self.time.saturating_sub(time)
     }
 
     /// Adopts `time`, which another node has confirmed.

@@ -5,17 +5,19 @@
 //! 2. The log's clock never goes backwards. It is used only to order versions.
 //! 3. No node confirms a time beyond its `ceiling`, which rises with the uptime and is saved for the next start. A
 //!    machine on its own confirms the earlier of its ceiling and its clock.
-//! 4. The ceiling approaches a *witness* by rising twice as fast, or by standing still. That is the majority of the
-//!    voting machines. On the only one, it is the kernel's synchronized time, or a later one that two clocks show.
-//! 5. The first witness after a boot adds the downtime, if that is at most a week. A lag from before the boot stays.
-//! 6. The confirmed time of another node raises the ceiling, and an operator's confirmation sets it. An object
-//!    with an earlier date lowers it, so that its periods outlast the correction. So does that of most voters.
+//! 4. The ceiling approaches a *witness* by rising twice as fast, or by standing still if it leads by at most a minute.
+//!    That is the majority of the voting machines. On the only one, it is the kernel's synchronized time, or a later
+//!    one that two clocks show.
+//! 5. The first witness after a boot adds the downtime, if that is at most a week and rule 6 has dated no object since.
+//!    A lag from before the boot stays.
+//! 6. `date` is never more than a minute before the ceiling, so a slow clock starts no period early. The confirmed time
+//!    of another node raises the ceiling. Only an operator's confirmation lowers it, on all nodes.
 //! 7. Without a `clock` file, the ceiling begins at the earlier of the local clock and the log's. A new store therefore
 //!    trusts its clock. A node with other voters does not pass this guess on, and replaces it by their time.
 //! 8. With several voting machines, `confirmed` is also a time that a majority of clocks has reached. `date` is the
-//!    earliest time that a majority has not passed. If too few respond, or none was queried yet, no time is confirmed
-//!    and no clock counts as ahead.
-//! 9. If the first synchronization shows that a single machine's clock was far behind, expiry waits for an operator
+//!    earliest time that a majority has not passed, or that of rule 6. If too few respond, or none was queried yet, no
+//!    time is confirmed and no clock counts as ahead.
+//! 9. If the first synchronization shows that a single machine's dates were far behind, expiry waits for an operator
 //!    (`slow`).
 
 mod ceiling;
@@ -54,24 +56,27 @@ pub(crate) struct Times {
     pub(crate) confirmed: UnixMillis,
     /// The start of the range. It ignores the ceiling, and is 0 while it is unknown.
     earliest: UnixMillis,
-    /// The current time, which ends the range.
+    /// The end of the range.
+    pub(crate) latest: UnixMillis,
+    /// The current time: the end of the range, or the ceiling if the clocks are behind it.
     pub(crate) date: UnixMillis,
 }
 
 impl Times {
-    fn new(earliest: u64, date: u64, ceiling: Ceiling) -> Self {
+    fn new(earliest: u64, latest: u64, ceiling: Ceiling) -> Self {
         let confirmed = UnixMillis(earliest.min(ceiling.time));
-        Self { confirmed, earliest: UnixMillis(earliest), date: UnixMillis(date) }
+        let date = UnixMillis(ceiling.date(latest));
+        Self { confirmed, earliest: UnixMillis(earliest), latest: UnixMillis(latest), date }
     }
 
     /// Returns whether the whole range is within the tolerance of `clock`.
     pub(crate) fn agree_with(self, clock: UnixMillis) -> bool {
-        [self.earliest, self.date].iter().all(|time| time.0.abs_diff(clock.0) <= ERROR_MILLIS)
+        [self.earliest, self.latest].iter().all(|time| time.0.abs_diff(clock.0) <= ERROR_MILLIS)
     }
 
     /// Clamps `clock` to the range that the majority of clocks allows.
     pub(crate) fn nearest(self, clock: UnixMillis) -> UnixMillis {
-        clock.min(self.date).max(self.earliest)
+        clock.min(self.latest).max(self.earliest)
     }
 
     /// Returns how far `clock` is ahead of the range that the majority of clocks allows, in milliseconds. The result is
@@ -90,6 +95,8 @@ pub(crate) struct Timekeeper {
     /// The clocks of the other machines. `None` until the other nodes have been polled.
     others: Mutex<Option<Others>>,
     synchronization: Mutex<Synchronization>,
+    /// The uptime at the last confirmation by an operator, in milliseconds.
+    confirmed_at: Mutex<Option<u64>>,
     /// Tells the keeper that the ceiling has jumped.
     jumped: Notify,
 }
@@ -164,8 +171,8 @@ struct Reading {
 
 impl Timekeeper {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        let (reading, others, synchronization, jumped) = Default::default();
-        Self { clock, reading, others, synchronization, jumped }
+        let (reading, others, synchronization, confirmed_at, jumped) = Default::default();
+        Self { clock, reading, others, synchronization, confirmed_at, jumped }
     }
 
     /// Initializes the confirmed time from `kept`, the clock reading of an earlier process, or else from the log's
@@ -184,14 +191,13 @@ impl Timekeeper {
         let Some(Reading { clock, ceiling, boot_millis, .. }) = self.read() else {
             return Times::new(0, self.clock.now().0, Ceiling::default());
         };
-        let (earliest, date) = match self.others.lock().as_ref() {
+        let (earliest, latest) = match self.others.lock().as_ref() {
             _ if Bug::OwnClockProven.is_injected() => return Times::new(clock, clock, Ceiling::at(clock)),
             _ if is_alone => (clock, clock),
-            // A new leader must not date objects by a clock that is behind.
-            None | Some(Others { is_alone: true, .. }) => (0, clock.max(ceiling.time)),
+            None | Some(Others { is_alone: true, .. }) => (0, clock),
             Some(others) => others.range(clock, boot_millis).unwrap_or((clock, clock)),
         };
-        Times::new(earliest, date, ceiling)
+        Times::new(earliest, latest, ceiling)
     }
 
     /// Records the other machines' clocks, and the latest time that another node has `confirmed`.
@@ -201,19 +207,27 @@ impl Timekeeper {
             Some(confirmed) => ceiling.adopt(confirmed),
             None => ceiling.is_guess &= !others.is_alone,
         });
-        let is_shared = 1 < others.machines;
         *self.others.lock() = Some(others);
-        let Times { earliest, date, .. } = self.times(false);
-        if is_shared && earliest.0 != 0 {
-            // The leader may date objects by this time, and must not get its earlier ceiling back from this node.
-            self.change_ceiling(|ceiling| ceiling.lower(date.0));
-        }
     }
 
     /// Takes an operator's word that it is now `time`.
     pub(crate) fn confirm(&self, time: UnixMillis) {
-        self.read();
+        let boot_millis = self.read().map(|reading| reading.boot_millis);
         self.change_ceiling(|ceiling| *ceiling = Ceiling::at(time.0));
+        *self.confirmed_at.lock() = boot_millis;
+    }
+
+    /// Returns the ceiling during the minute after a confirmation, in which the other nodes poll this one.
+    fn confirmation(&self) -> Option<u64> {
+        let confirmed_at = (*self.confirmed_at.lock())?;
+        let Reading { ceiling, boot_millis, .. } = self.read()?;
+        (boot_millis.saturating_sub(confirmed_at) < ERROR_MILLIS).then_some(ceiling.time)
+    }
+
+    /// Returns to `time`, which an operator has confirmed on another node, if the ceiling is far ahead of it.
+    fn follow(&self, time: u64) {
+        self.read();
+        self.change_ceiling(|ceiling| ceiling.lower(time));
     }
 
     /// Returns whether the other nodes may adopt this node's confirmed time.
@@ -256,9 +270,12 @@ impl Timekeeper {
         *reading
     }
 
-    /// Records that the last current time, `date`, has dated an object.
-    pub(crate) fn note_dated(&self, date: UnixMillis) {
-        self.change_ceiling(|ceiling| ceiling.lower(date.0));
+    /// Records that `times`, the last ones, have dated an object.
+    pub(crate) fn note_dated(&self, times: Times) {
+        if times.latest < times.date {
+            // This date lacks the downtime, and adding it at once could end the object's periods.
+            self.change_ceiling(Ceiling::forget_boot);
+        }
         self.synchronization.lock().note_dated();
     }
 
@@ -298,6 +315,11 @@ impl Reading {
         Self { boot, boot_millis, confirmed, clock: now.0, ceiling }
     }
 
+    /// Returns the current time of a machine on its own, in milliseconds since 1970.
+    fn date(self) -> u64 {
+        self.ceiling.date(self.clock)
+    }
+
     /// Carries the saved clock reading over to a new start of the process.
     fn resumed(mut self, clock: &dyn Clock) -> Self {
         let boot = clock.boot_id();
@@ -328,7 +350,7 @@ impl Reading {
     fn advance(&mut self, clock: &dyn Clock, others: Option<&Others>) -> bool {
         let boot_millis = millis(clock.boot_time());
         let elapsed = boot_millis.saturating_sub(self.boot_millis);
-        let (confirmed_before, kernel_time) = (self.confirmed, clock.kernel_time().map(|time| time.0));
+        let kernel_time = clock.kernel_time().map(|time| time.0);
         (self.boot_millis, self.clock) = (boot_millis, kernel_time.unwrap_or_else(|| clock.now().0));
         let witness = match others
             .filter(|others| 1 < others.machines)
@@ -343,13 +365,6 @@ impl Reading {
         };
         self.ceiling.advance(elapsed, witness);
         self.confirmed = self.clock.min(self.ceiling.time);
-        if ERROR_MILLIS < confirmed_before.saturating_sub(self.clock) {
-            tracing::warn!(
-                seconds = (confirmed_before - self.clock) / 1000,
-                "this machine's clock is behind an earlier reading: if it is wrong, a single node gives new objects \
-                 early dates, and they expire early"
-            );
-        }
         kernel_time.is_some()
     }
 }

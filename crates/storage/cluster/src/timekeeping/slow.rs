@@ -44,7 +44,7 @@ impl Predecessor {
             now.booted().saturating_sub(self.saved.booted())
         } else if self.log <= now.clock {
             // The downtime is unknown, but the log's clock never goes back. The process may have outlived its reading.
-            self.log.saturating_sub(self.saved.clock.saturating_add(millis(PERIOD)))
+            self.log.saturating_sub(self.saved.date().saturating_add(millis(PERIOD)))
         } else {
             0
         }
@@ -92,9 +92,9 @@ impl Synchronization {
 }
 
 impl Reading {
-    /// Returns the boot time that this reading implies, in milliseconds since 1970.
+    /// Returns the boot time that the date of this reading implies, in milliseconds since 1970.
     fn booted(self) -> u64 {
-        self.clock.saturating_sub(self.boot_millis)
+        self.date().saturating_sub(self.boot_millis)
     }
 }
 

@@ -144,12 +144,53 @@ fn a_clock_that_is_behind_for_one_boot_leaves_no_lag() {
     assert_eq!(started(Some(behind), None, machine(START + HOUR, 2, HOUR)).confirmed, START + HOUR);
 }
 
-#[test]
-fn the_periods_of_an_object_that_a_slow_clock_has_dated_outlast_its_correction() {
-    let (timekeeper, date) = (Timekeeper::new(Arc::new(synchronized(START - 400 * DAY, 1, 0))), START - 400 * DAY);
+/// Returns the timekeeper of `machine`, whose clock showed the correct time at the start of the boot 1.
+fn later_on(machine: Machine) -> Timekeeper {
+    let timekeeper = Timekeeper::new(Arc::new(machine));
     timekeeper.begin(Some(started(None, None, synchronized(START, 1, 0))), None);
-    timekeeper.note_dated(timekeeper.times(true).date);
-    assert_eq!(started(timekeeper.read(), None, synchronized(START + MINUTE, 1, MINUTE)).confirmed, date + 2 * MINUTE);
+    timekeeper
+}
+
+#[test]
+fn a_slow_time_service_dates_nothing_early_and_leaves_no_lag() {
+    let timekeeper = later_on(synchronized(START - 400 * DAY, 1, HOUR));
+    let times = timekeeper.times(true);
+    timekeeper.note_dated(times);
+    assert_eq!(times.date.0, START + HOUR);
+    assert_eq!(times.nearest(UnixMillis(START)).0, START - 400 * DAY, "signatures follow the clock");
+    assert_eq!(started(timekeeper.read(), None, synchronized(START + DAY, 1, DAY)).confirmed, START + DAY);
+}
+
+#[test]
+fn slow_clocks_date_nothing_early_whoever_votes() {
+    let learner = Others { is_alone: true, machines: 1, votes: true, voting: Vec::new(), following: shown(&[DAY]) };
+    let containers = Others { is_alone: false, following: Vec::new(), ..learner.clone() };
+    for others in [learner, containers, two_others(DAY)] {
+        let (timekeeper, is_alone) = (later_on(machine(DAY, 1, 0)), others.is_alone);
+        timekeeper.hear(others, Some(DAY));
+        let times = timekeeper.times(is_alone);
+        assert_eq!((times.confirmed.0, times.date.0), (DAY, START));
+    }
+}
+
+#[test]
+fn a_downtime_is_not_added_at_once_to_the_age_of_an_object_that_the_ceiling_has_dated() {
+    let timekeeper = later_on(machine(0, 2, 0));
+    timekeeper.note_dated(timekeeper.times(true));
+    let mut reading = timekeeper.read().unwrap();
+    reading.advance(&synchronized(START + 3 * DAY, 2, MINUTE), None);
+    assert_eq!(reading.confirmed, START + 2 * MINUTE);
+}
+
+#[test]
+fn a_confirmation_lowers_the_ceilings_of_a_store_that_was_created_with_a_fast_clock() {
+    let now = START - 40 * DAY;
+    let [asked, other] = [(); 2].map(|()| later_on(machine(now, 1, 0)));
+    assert!(asked.times(true).agree_with(UnixMillis(now)));
+    assert_eq!((asked.times(true).date.0, asked.confirmation()), (START, None));
+    asked.confirm(UnixMillis(now));
+    other.follow(asked.confirmation().unwrap());
+    assert_eq!([asked.times(true), other.times(true)], [times(now, now); 2]);
 }
 
 #[test]
@@ -221,17 +262,6 @@ fn a_step_of_all_clocks_moves_the_date_and_waits_for_a_confirmation() {
 }
 
 #[test]
-fn a_follower_lowers_its_ceiling_only_when_most_clocks_are_behind() {
-    let timekeeper = Timekeeper::new(Arc::new(machine(0, 2, 0)));
-    timekeeper.begin(Some(started(None, None, machine(START, 1, 0))), None);
-    let silent = Others { voting: Vec::new(), ..two_others(0) };
-    for (others, expected) in [(silent, START), (two_others(START), START), (two_others(DAY), DAY)] {
-        timekeeper.hear(others, None);
-        assert_eq!(timekeeper.read().unwrap().ceiling.time, expected);
-    }
-}
-
-#[test]
 fn a_minority_of_clocks_does_not_move_the_ceiling() {
     let mut reading = started(None, None, machine(START, 1, 0));
     let voting = shown(&[START, START, START, START + 40 * DAY]);
@@ -256,7 +286,8 @@ fn a_node_that_joins_while_all_clocks_are_ahead_takes_the_time_of_the_others() {
 fn a_leader_that_has_heard_no_other_clock_dates_nothing_before_its_ceiling() {
     let timekeeper = Timekeeper::new(Arc::new(machine(0, 2, 0)));
     timekeeper.begin(Some(started(None, None, machine(START, 1, 0))), None);
-    assert_eq!(timekeeper.times(false), times(0, START));
+    let times = timekeeper.times(false);
+    assert_eq!((times.confirmed.0, times.date.0), (0, START));
 }
 
 #[test]
@@ -275,7 +306,8 @@ fn among_several_voters_a_clock_proves_nothing_before_the_others_were_heard() {
     assert!(!timekeeper.hears_all());
     assert_eq!(hear(false, 3, true, &[START + HOUR, START + HOUR]), times(START + HOUR, START + HOUR));
     assert!(timekeeper.hears_all());
-    assert_eq!(hear(false, 1, false, &[START]), times(START, START), "a node that follows a single voter");
+    let following = hear(false, 1, false, &[START + HOUR]);
+    assert_eq!(following, times(START + HOUR, START + HOUR), "a node that follows a single voter");
     assert_eq!(hear(false, 1, true, &[]).date, UnixMillis(own), "all voters are containers of this machine");
 }
 
@@ -305,16 +337,17 @@ struct History {
     now: u64,
     machine: Machine,
     reading: Reading,
-    /// How long the process has seen a time service that was ahead, and how long one that was behind.
+    /// How long the process has seen a time service that was ahead.
     ahead: u64,
-    behind: u64,
+    /// How long the machine was off.
+    downtime: u64,
 }
 
 impl History {
     fn new(seed: u64) -> Self {
         let machine = machine(START, 1, 0);
         let (rng, reading) = (SeededEntropy::new(seed), started(None, None, machine));
-        Self { rng, now: START, machine, reading, ahead: 0, behind: 0 }
+        Self { rng, now: START, machine, reading, ahead: 0, downtime: 0 }
     }
 
     fn roll(&self, bound: u64) -> u64 {
@@ -332,7 +365,7 @@ impl History {
         self.reading = self.reading.resumed(&self.machine);
         let seen = u64::from(self.machine.is_synchronised) * span.min(MINUTE);
         self.ahead += u64::from(self.now < self.machine.clock) * seen;
-        self.behind += u64::from(self.machine.clock < self.now) * seen;
+        assert!(self.now <= self.reading.date() + self.downtime + ERROR_MILLIS, "an object would be dated early");
         assert!(self.reading.confirmed <= self.now + self.ahead, "{} ms too early", self.reading.confirmed - self.now);
     }
 
@@ -361,7 +394,9 @@ impl History {
                 self.read(span);
             }
             3 => {
-                self.pass(self.roll(HOUR));
+                let span = self.roll(HOUR);
+                self.pass(span);
+                self.downtime += span;
                 (self.machine.boot, self.machine.boot_millis) = (self.machine.boot.map(|boot| boot + 1), 0);
                 self.read(0);
             }
@@ -377,7 +412,7 @@ fn nothing_ends_earlier_than_by_the_time_for_which_a_time_service_was_ahead_and_
         (0..60).for_each(|_| history.step());
         (history.machine.clock, history.machine.is_synchronised) = (history.now, true);
         let lag = history.now.saturating_sub(history.reading.ceiling.time);
-        assert!(lag <= 60 * HOUR + history.behind, "seed {seed}: only downtime and a slow time service cause a lag");
+        assert!(lag <= history.downtime, "seed {seed}: only downtime causes a lag");
         history.run(lag / MINUTE + 1);
         assert_eq!(history.reading.confirmed, history.now, "seed {seed}");
     }

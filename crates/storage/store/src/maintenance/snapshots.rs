@@ -69,7 +69,7 @@ impl SnapshotScheduler {
         let (mut wake, mut rest) = (clock.monotonic() + self.period(), Duration::ZERO);
         let mut next = Some(String::new());
         while let Some(after) = next {
-            let (begun, now, confirmed) = (clock.monotonic(), cluster.clock().now(), cluster.confirmed_time());
+            let (begun, now, confirmed) = (clock.monotonic(), cluster.date(), cluster.confirmed_time());
             let default = self.store.config().snapshots.clone();
             let round =
                 Round { now, confirmed, default, left_out: 0, commands: Vec::new(), delay: PERIOD_MAX, next: None };
@@ -122,7 +122,8 @@ impl Round {
         self.delay = self.delay.min(schedule.delay(self.now));
         snapshots.retain(|snapshot| snapshot.record.kind == SnapshotKind::Scheduled);
         let taken: Vec<UnixMillis> = snapshots.iter().map(|snapshot| snapshot.bucket.record.created.millis()).collect();
-        for (snapshot, _) in snapshots.iter().zip(schedule.keeps(&taken)).filter(|(_, is_kept)| !is_kept) {
+        let (kept, is_time_known) = (schedule.keeps(&taken, self.confirmed), self.confirmed.0 != 0);
+        for (snapshot, _) in snapshots.iter().zip(kept).filter(|(_, is_kept)| is_time_known && !is_kept) {
             self.delete(bucket, &snapshot.record, DropReason::Unscheduled { configured: bucket.record.configured });
         }
         let is_due = match snapshots.last().zip(taken.last()) {

@@ -1,8 +1,9 @@
 //! [`Schedule`]: when the snapshots of a bucket are taken, and which of them are retained.
 //!
-//! A retention rule counts the periods that have a snapshot, and never compares with the current time. Neither a wrong
-//! clock nor an idle bucket can therefore cause snapshots to be deleted.
+//! A retention rule counts the periods that have a snapshot, so an idle bucket loses none. Snapshots with a date after
+//! the confirmed time are counted separately, so a clock that jumps ahead evicts no earlier one.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use env::UnixMillis;
@@ -12,7 +13,8 @@ use time::OffsetDateTime;
 use crate::bucket::{BucketId, ConfigurationKind};
 use crate::error::{Error, Result};
 
-const HOUR: u64 = 3_600_000;
+const MINUTE: u64 = 60_000;
+const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 /// Maximum number of snapshots that a schedule may retain. The rest of a bucket's limit is left for manual snapshots.
 const KEPT_MAX: u64 = 1800;
@@ -145,17 +147,34 @@ impl Schedule {
 
     /// Returns, for each snapshot, whether it is retained. `taken` has their timestamps in order of creation. The last
     /// snapshot is always retained.
-    pub fn keeps(&self, taken: &[UnixMillis]) -> Vec<bool> {
+    pub(crate) fn keeps(&self, taken: &[UnixMillis], confirmed: UnixMillis) -> Vec<bool> {
         let mut kept: Vec<bool> = (1..=taken.len()).map(|count| count == taken.len()).collect();
+        let series: (Vec<usize>, Vec<usize>) = (0..taken.len()).partition(|position| taken[*position] <= confirmed);
         for (period, count) in &self.rules {
-            let is_first = |position: &usize| {
-                *position == 0 || period.number(taken[position - 1]) != period.number(taken[*position])
-            };
-            for (position, _) in (0..taken.len()).rev().filter(is_first).zip(0..*count) {
-                kept[position] = true;
+            for positions in [&series.0, &series.1] {
+                let number = |position: &usize| period.number(taken[*position]);
+                let runs = Vec::from_iter(positions.chunk_by(|left, right| number(left) == number(right)));
+                let mut counted = BTreeSet::new();
+                for (index, run) in runs.iter().enumerate().rev() {
+                    kept[run[0]] = true;
+                    // A clock that goes back starts no new period.
+                    if index == 0 || number(&runs[index - 1][0]) < number(&run[0]) {
+                        counted.insert(number(&run[0]));
+                    }
+                    if counted.len() as u64 == *count {
+                        break;
+                    }
+                }
             }
         }
         kept
+    }
+
+    /// Returns which restore points of a backup are retained, like snapshots. A repository has no confirmed time, so a
+    /// date counts as confirmed once the last two points have reached it, with a tolerance of a minute.
+    pub fn keeps_points(&self, taken: &[UnixMillis]) -> Vec<bool> {
+        let [.., previous, last] = taken else { return vec![true; taken.len()] };
+        self.keeps(taken, UnixMillis(last.0.min(previous.0.saturating_add(MINUTE))))
     }
 }
 
@@ -182,7 +201,7 @@ fn number(text: &str) -> Option<u64> {
 
 /// Parses a duration such as `15m` into milliseconds.
 fn span(text: &str) -> Option<u64> {
-    let units = [('s', 1000), ('m', 60_000), ('h', HOUR), ('d', DAY)];
+    let units = [('s', 1000), ('m', MINUTE), ('h', HOUR), ('d', DAY)];
     let millis = units.into_iter().find_map(|(unit, millis)| Some(number(text.strip_suffix(unit)?)? * millis));
     millis.filter(|millis| *millis <= SPAN_MAX)
 }
@@ -194,14 +213,14 @@ mod tests {
     /// 1 January 2026.
     const NEW_YEAR: u64 = 20_454 * DAY;
 
-    /// Returns the snapshots that remain after a bucket has changed at these times.
-    fn follow(schedule: &str, times: impl IntoIterator<Item = u64>) -> Vec<String> {
+    /// Returns the snapshots that remain after a bucket has changed at `times`. No time after `end` is confirmed.
+    fn follow(schedule: &str, times: impl IntoIterator<Item = u64>, end: u64) -> Vec<String> {
         let (schedule, mut taken) = (Schedule::parse(schedule).unwrap(), Vec::new());
         for now in times.into_iter().map(|time| UnixMillis(NEW_YEAR + time)) {
             if taken.last().is_none_or(|last| schedule.is_due(*last, now)) {
                 taken.push(now);
             }
-            let mut kept = schedule.keeps(&taken).into_iter();
+            let mut kept = schedule.keeps(&taken, UnixMillis(NEW_YEAR + end)).into_iter();
             taken.retain(|_| kept.next().unwrap());
         }
         taken.into_iter().map(time_name).collect()
@@ -209,16 +228,36 @@ mod tests {
 
     #[test]
     fn a_year_leaves_the_first_snapshot_of_each_of_the_newest_periods() {
-        let left = follow("hourly:2 daily:2 weekly:2 monthly:2", (0..2 * 8760).map(|half| half * HOUR / 2));
+        let left = follow("hourly:2 daily:2 weekly:2 monthly:2", (0..2 * 8760).map(|half| half * HOUR / 2), 365 * DAY);
         let expected = ["1101t00", "1201t00", "1221t00", "1228t00", "1230t00", "1231t00", "1231t22", "1231t23"];
         assert_eq!(left, expected.map(|time| format!("2026{time}0000z")));
         assert!(left.iter().all(|name| is_time_name(name)));
     }
 
     #[test]
-    fn a_clock_that_jumps_ahead_and_back_costs_one_snapshot_and_stops_nothing() {
-        let left = follow("every:1h:4h", [0, HOUR, 2 * HOUR, 365 * DAY, 3 * HOUR]);
-        assert_eq!(left, ["20260101t010000z", "20260101t020000z", "20270101t000000z", "20260101t030000z"]);
+    fn a_clock_that_jumps_ahead_and_back_evicts_nothing_and_stops_nothing() {
+        let left = follow("hourly:3", [0, HOUR, 2 * HOUR, 365 * DAY, 730 * DAY, 2 * HOUR + MINUTE, 3 * HOUR], DAY);
+        assert_eq!(
+            left,
+            ["260101t01", "260101t02", "270101t00", "280101t00", "260101t03"].map(|it| format!("20{it}0000z"))
+        );
+    }
+
+    #[test]
+    fn unconfirmed_snapshots_evict_each_other() {
+        assert_eq!(follow("hourly:2", (0..100).map(|hours| hours * HOUR), 50 * HOUR).len(), 4);
+    }
+
+    #[test]
+    fn a_restore_point_with_a_wrong_date_evicts_no_other() {
+        let keeps = |days: &[u64]| {
+            let taken = Vec::from_iter(days.iter().map(|day| UnixMillis(day * DAY)));
+            Schedule::parse("daily:3").unwrap().keeps_points(&taken)
+        };
+        for days in [&[7, 8, 9, 400][..], &[7, 8, 9, 0], &[7, 8, 9, 400, 9], &[7, 8, 9, 0, 9]] {
+            assert_eq!(keeps(days)[..3], [true; 3], "{days:?}");
+        }
+        assert_eq!(keeps(&[6, 7, 8, 9, 10]), [false, true, true, true, true]);
     }
 
     #[test]

@@ -26,9 +26,6 @@ pub(super) async fn ask(session: &Session, arguments: &AdminArguments) -> anyhow
     let overview = session.request(request::overview()).await.ok();
     let lag = overview.and_then(|overview| read::<Overview>(&overview).ok()?.unproven_seconds);
     let period = lag.map_or_else(|| "by now".to_owned(), |lag| format!("in the last {}", span(lag)));
-    let effect = format!(
-        "Locks that became due {period} will end, and such objects will expire permanently. That includes new objects \
-         that a slow clock has dated early."
-    );
+    let effect = format!("Locks that became due {period} will end, and such objects will expire permanently.");
     Ok(consent(arguments.yes).confirm(&format!("{}: {effect} Is it now {}?", session.url, shown(now())?))?)
 }
