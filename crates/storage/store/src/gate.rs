@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cluster::{Doubts, FutureShards, SeenDisks};
 use disk::{Disk, InventoryEntry, Permit};
-use env::UnixMillis;
+use env::{Bug, UnixMillis};
 use erasure::ShardIdentity;
 use jobs::JobHandle;
 use meta::query;
@@ -32,6 +32,15 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The disks whose newest shards have been examined. The lock is held during an examination.
 pub(crate) type Examined = Mutex<SeenDisks>;
 
+/// The decision on deletions at a tier.
+pub(crate) enum TierPermit {
+    Granted(Permit),
+    /// A doubt shuts the gate.
+    Held,
+    /// Another store may need the objects. The reason is a phrase.
+    Shared(String),
+}
+
 /// Permits deletions.
 #[derive(Clone, Copy)]
 pub(crate) struct Gate<'a> {
@@ -49,16 +58,16 @@ impl Gate<'_> {
     /// the last call first.
     pub(crate) async fn permit(self) -> Result<Option<Permit>> {
         self.examine_opened_disks().await?;
-        Ok((!self.has_doubt().await?).then(Permit::issue))
+        Ok((!self.has_doubt().await? || Bug::GateIgnoresDoubts.is_injected()).then(Permit::issue))
     }
 
-    /// Returns the permit for one batch of objects at the tier `url`, or else the reason, as a phrase.
-    pub(crate) async fn permit_at_tier(self, url: &str) -> Result<Result<Permit, String>> {
-        let Some(permit) = self.permit().await? else { return Ok(Err(HELD.to_owned())) };
+    /// Decides on one batch of objects at the tier `url`.
+    pub(crate) async fn permit_at_tier(self, url: &str) -> Result<TierPermit> {
+        let Some(permit) = self.permit().await? else { return Ok(TierPermit::Held) };
         if self.store.tiers().is_copy().await? {
-            return Ok(Err(COPIED.to_owned()));
+            return Ok(TierPermit::Shared(COPIED.to_owned()));
         }
-        Ok(self.store.tiers().sharing(url).await?.map_or(Ok(permit), Err))
+        Ok(self.store.tiers().sharing(url).await?.map_or(TierPermit::Granted(permit), TierPermit::Shared))
     }
 
     /// Returns whether [`Gate::permit`] has no permit. Work that would only add garbage then pauses.

@@ -14,6 +14,7 @@ use super::connection::{Connection, Listed};
 use super::objects::ObjectName;
 use super::request::TierRequest;
 use crate::error::{Error, Result};
+use crate::gate::{HELD, TierPermit};
 use crate::store::Store;
 
 /// Number of deletions that a sweep sends concurrently.
@@ -62,7 +63,11 @@ impl RemoteTiers<'_> {
 }
 
 async fn permit(store: &Store, connection: &Connection) -> Result<Permit> {
-    store.gate().permit_at_tier(&connection.address.to_string()).await?.map_err(|reason| Error::ClassRefused { reason })
+    match store.gate().permit_at_tier(&connection.address.to_string()).await? {
+        TierPermit::Granted(permit) => Ok(permit),
+        TierPermit::Held => Err(Error::ClassRefused { reason: HELD.to_owned() }),
+        TierPermit::Shared(reason) => Err(Error::ClassRefused { reason }),
+    }
 }
 
 pub(super) async fn sweep(store: &Store, connection: &Connection, mode: SweepMode) -> Result<SweepReport> {

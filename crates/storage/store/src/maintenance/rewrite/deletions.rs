@@ -17,7 +17,7 @@ use placement::PoolId;
 use super::Rewriter;
 use super::node_report::{NodeReports, Question};
 use crate::error::{Error, Result};
-use crate::gate::HELD;
+use crate::gate::TierPermit;
 use crate::tier::{self, Backlog};
 
 /// Layouts on disks that are deleted in one step and freed in one command.
@@ -130,12 +130,13 @@ impl Rewriter {
             let checked = if is_first { self.store().tiers().check_markers(pool).await } else { Ok(()) };
             let mut freed = Vec::new();
             let is_shared = match (self.store().gate().permit_at_tier(&url).await?, checked) {
-                (Err(reason), _) => reason != HELD,
-                (Ok(_), Err(error)) => {
+                (TierPermit::Held, _) => false,
+                (TierPermit::Shared(_), _) => true,
+                (TierPermit::Granted(_), Err(error)) => {
                     failure = Some(error);
                     false
                 }
-                (Ok(permit), Ok(())) => {
+                (TierPermit::Granted(permit), Ok(())) => {
                     let deletions: Vec<_> =
                         page.iter().map(|(_, layout)| tier::delete(self.store().bodies(), &permit, layout)).collect();
                     for (deleted, (id, _)) in join_all(deletions).await.into_iter().zip(&page) {
