@@ -44,13 +44,8 @@ pub struct Assumed {
 
 impl Assumed {
     /// Returns the hardware without the `leaving` disks.
-    pub fn without(leaving: BTreeSet<DiskId>) -> Self {
+    fn without(leaving: BTreeSet<DiskId>) -> Self {
         Self { leaving, ..Self::default() }
-    }
-
-    /// Returns whether the command adds a disk.
-    pub fn adds_disk(&self) -> bool {
-        self.added.is_some()
     }
 
     /// Returns `fleet` after the command.
@@ -84,12 +79,13 @@ impl Assumed {
 }
 
 impl Cluster {
-    /// Returns the hardware after `command`, and changes nothing. `is_recoded` is as in [`Cluster::drain`].
+    /// Returns the hardware after `command`, and changes nothing.
     ///
     /// # Errors
     ///
-    /// The refusals of the command. A removal may still have to wait for a mirror or for handoff shards.
-    pub async fn assume(&self, command: HardwareCommand<'_>, is_recoded: bool) -> Result<Assumed> {
+    /// The refusals of the command, except those of [`Cluster::check_drain`]. A removal may still have to wait for a
+    /// mirror or for handoff shards.
+    pub async fn assume(&self, command: HardwareCommand<'_>) -> Result<Assumed> {
         let view = self.consensus.read().await?.view;
         let fleet = Fleet::read(view.as_ref())?;
         if let HardwareCommand::Add(_, _, Some(kind)) | HardwareCommand::Label(_, kind) = command {
@@ -114,7 +110,9 @@ impl Cluster {
             }
             HardwareCommand::Drain(drain) => {
                 let removed = if let Drain::Removal(node) = drain { Some(NodeId(node)) } else { None };
-                Assumed { removed, ..Assumed::without(self.disks_to_drain(drain, is_recoded).await?) }
+                let taken = self.taken_by(&fleet, drain).await?;
+                let leaving = fleet.all_disks().filter(|(node, id, _)| taken.includes(*node, *id));
+                Assumed { removed, ..Assumed::without(leaving.map(|(_, id, _)| id).collect()) }
             }
             HardwareCommand::Remove(digits) => {
                 let (node, disk) = find_disk(self, digits).await?;

@@ -75,8 +75,8 @@ impl Cluster {
         Ok(PlannedPool { table: Arc::new(table), command, tolerance })
     }
 
-    /// Returns the failures that `table` will tolerate on the `assumed` hardware, once the data, the metadata and the
-    /// votes have moved.
+    /// Returns the failures that `table` will tolerate on the `assumed` hardware, once nothing is missing, and the
+    /// data, the metadata and the votes have moved.
     ///
     /// # Errors
     ///
@@ -109,11 +109,6 @@ impl Cluster {
         after.iter_mut().filter(|spec| spec.state == DiskState::Suspect).for_each(|spec| spec.state = DiskState::In);
         let mut table = Table::vacant(profile, after.iter().filter(|spec| spec.state == DiskState::In).count().max(1));
         Ok(self.env.blocking(move || table.apply(&placement::plan(&table, &after)).map(|_| Arc::new(table))).await?)
-    }
-
-    /// Returns the failures that a pool with `table` tolerates while no disk or node is missing. Performs no I/O.
-    pub fn tolerance_when_whole(&self, table: &Table) -> FaultTolerance {
-        self.evidence().with_mirror_count(self.mirrors().target_with(table.profile())).tolerance_when_whole(table)
     }
 
     /// Returns the space on the file systems of all disks that respond and may hold shards.

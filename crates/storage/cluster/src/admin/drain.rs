@@ -1,12 +1,10 @@
 //! [`Drain`]: a command that moves the data off disks, and may need a narrower erasure code for it.
 
-use std::collections::BTreeSet;
-
 use meta::Consensus;
-use placement::{DiskId, NodeId};
+use placement::NodeId;
 
 use super::disks::{Change, DiskCommand, find_disk};
-use super::nodes::NodeCommand;
+use super::nodes::NodeDocuments;
 use super::refusal::{SafetyChecks, Taken};
 use crate::cluster::Cluster;
 use crate::error::Result;
@@ -24,22 +22,25 @@ pub enum Drain<'a> {
 }
 
 impl Cluster {
-    /// Returns the disks of `drain`, unless it is refused. `is_recoded` is as in [`Cluster::drain`].
+    /// Returns the disk or the node that `drain` names.
+    pub(super) async fn taken_by(&self, fleet: &Fleet, drain: Drain<'_>) -> Result<Taken> {
+        match drain {
+            Drain::Disk(digits) => Ok(Taken::Disk(find_disk(self, digits).await?.1)),
+            Drain::Node(node) | Drain::Removal(node) => {
+                self.check_node(&fleet.nodes, node, drain == Drain::Removal(node)).map(|()| Taken::Node(NodeId(node)))
+            }
+        }
+    }
+
+    /// Runs the checks of [`Cluster::drain`], and changes nothing.
     ///
     /// # Errors
     ///
-    /// As [`Cluster::command_disk`].
-    pub async fn disks_to_drain(&self, drain: Drain<'_>, is_recoded: bool) -> Result<BTreeSet<DiskId>> {
+    /// As [`Cluster::drain`].
+    pub async fn check_drain(&self, drain: Drain<'_>, is_recoded: bool) -> Result<()> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
-        let taken = match drain {
-            Drain::Disk(digits) => Taken::Disk(find_disk(self, digits).await?.1),
-            Drain::Node(node) | Drain::Removal(node) => {
-                self.check_node(&fleet.nodes, node, drain == Drain::Removal(node))?;
-                Taken::Node(NodeId(node))
-            }
-        };
-        SafetyChecks { cluster: self, fleet: &fleet, is_recoded }.refuse_drain(taken).await?;
-        Ok(fleet.all_disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect())
+        let taken = self.taken_by(&fleet, drain).await?;
+        SafetyChecks { cluster: self, fleet: &fleet, is_recoded }.refuse_drain(taken).await
     }
 
     /// Carries out `drain`. If `STANDARD` has just got a code that fits on the other disks (`is_recoded`), the size of
@@ -51,8 +52,14 @@ impl Cluster {
     pub async fn drain(&self, drain: Drain<'_>, is_recoded: bool) -> Result<()> {
         match drain {
             Drain::Disk(digits) => Change::Command(DiskCommand::Drain).apply(self, digits, is_recoded).await.map(drop),
-            Drain::Node(node) => self.change_node(node, NodeCommand::Drain, is_recoded).await,
-            Drain::Removal(node) => self.change_node(node, NodeCommand::Remove, is_recoded).await,
+            Drain::Node(node) => {
+                self.check_drain(drain, is_recoded).await?;
+                NodeDocuments::of(self, node).command_disks(DiskCommand::Drain).await
+            }
+            Drain::Removal(node) => {
+                self.check_drain(drain, is_recoded).await?;
+                NodeDocuments::of(self, node).set_leaving(true, |nodes| self.check_node(nodes, node, true)).await
+            }
         }
     }
 

@@ -7,13 +7,12 @@ use meta::Consensus;
 use placement::NodeId;
 
 use super::disks::DiskCommand;
-use super::refusal::{SafetyChecks, Taken};
+use super::drain::Drain;
 use crate::cluster::Cluster;
 use crate::disks::{Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::health::metadata::MetadataReport;
-use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, Nodes};
 use crate::membership::role::Role;
 
@@ -36,23 +35,14 @@ impl Cluster {
     /// [`Error::NoSuchNode`]; [`Error::TooFewLeft`] or [`Error::NoRoom`] if the command would lose data;
     /// [`Error::RackNeeded`]; [`Error::TooFewMetadataNodes`]; [`Error::Meta`].
     pub async fn command_node(&self, node: u64, command: NodeCommand) -> Result<()> {
-        self.change_node(node, command, false).await
-    }
-
-    pub(super) async fn change_node(&self, node: u64, command: NodeCommand, is_recoded: bool) -> Result<()> {
-        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
-        self.check_node(&fleet.nodes, node, false)?;
-        if command != NodeCommand::Undrain {
-            SafetyChecks { cluster: self, fleet: &fleet, is_recoded }.refuse_drain(Taken::Node(NodeId(node))).await?;
-        }
-        let documents = NodeDocuments { consensus: self.consensus.clone(), node };
         match command {
-            NodeCommand::Drain => documents.command_disks(DiskCommand::Drain).await,
+            NodeCommand::Drain => self.drain(Drain::Node(node), false).await,
+            NodeCommand::Remove => self.drain(Drain::Removal(node), false).await,
             NodeCommand::Undrain => {
+                let documents = NodeDocuments::of(self, node);
                 documents.set_leaving(false, |_| Ok(())).await?;
                 documents.command_disks(DiskCommand::Undrain).await
             }
-            NodeCommand::Remove => documents.set_leaving(true, |nodes| self.check_node(nodes, node, true)).await,
         }
     }
 
@@ -85,13 +75,17 @@ fn check_others(nodes: &Nodes, node: u64, current: &BTreeMap<NodeId, MetadataRep
 }
 
 /// The metadata documents that record the state of a node and of its disks.
-struct NodeDocuments {
+pub(super) struct NodeDocuments {
     consensus: Arc<dyn Consensus>,
     node: u64,
 }
 
 impl NodeDocuments {
-    async fn command_disks(&self, command: DiskCommand) -> Result<()> {
+    pub(super) fn of(cluster: &Cluster, node: u64) -> Self {
+        Self { consensus: cluster.consensus.clone(), node }
+    }
+
+    pub(super) async fn command_disks(&self, command: DiskCommand) -> Result<()> {
         documents::change(&self.consensus, &roster_name(NodeId(self.node)), |roster: &mut Roster| {
             for entry in roster.disks.values_mut() {
                 entry.state = entry.state.after(command);
@@ -101,7 +95,11 @@ impl NodeDocuments {
         .await
     }
 
-    async fn set_leaving(&self, leaving: bool, check: impl Fn(&Nodes) -> Result<()> + Send + Sync) -> Result<()> {
+    pub(super) async fn set_leaving(
+        &self,
+        leaving: bool,
+        check: impl Fn(&Nodes) -> Result<()> + Send + Sync,
+    ) -> Result<()> {
         documents::change(&self.consensus, NODES, |nodes: &mut Nodes| {
             check(nodes)?;
             // The node may be gone: the controller may have completed its removal since the caller's check.

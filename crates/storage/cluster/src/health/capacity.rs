@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use meta::query::IncompleteUploads;
-use placement::{DiskId, NodeId, Profile};
+use placement::{DiskId, NodeId, Profile, Table};
 use serde::{Deserialize, Serialize};
 
+use crate::admin::FileSystemSpace;
 use crate::cluster::Cluster;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::meta_directory;
@@ -205,6 +206,18 @@ impl Cluster {
     /// All shards are counted as if they had the profile of the class STANDARD.
     pub async fn shard_capacity(&self) -> Capacity {
         self.capacities().await.of_shards(self).await
+    }
+
+    /// Returns the capacity that a pool with `table` would have on `file_systems` if they had no shards.
+    pub async fn usable_bytes(&self, table: Arc<Table>, file_systems: &[FileSystemSpace]) -> u64 {
+        let (mut filling, holders) = (Filling::default(), BTreeSet::from_iter(table.disks()));
+        for (room, space) in file_systems.iter().enumerate() {
+            filling.rooms.push(Room { free: space.live + space.free, spare: None });
+            filling
+                .takers
+                .extend((&space.disks & &holders).into_iter().map(|id| (id, Taker { room, takes_handoffs: true })));
+        }
+        self.env.blocking(move || filling.available(&table)).await
     }
 
     /// Returns the capacities of the disks of all nodes that respond.

@@ -3,6 +3,8 @@
 //! Two servers with one disk each have no other disk for the write quorum. Every other default code has, so only this
 //! one uses stand-ins. The shard returns like any handoff shard.
 
+use std::collections::BTreeSet;
+
 use placement::{DiskId, Profile, Table};
 
 use super::Topology;
@@ -20,6 +22,13 @@ impl Topology {
             return Vec::new();
         }
         self.labels.stand_ins.iter().copied().filter(|disk| self.is_writable(*disk)).collect()
+    }
+
+    /// Returns whether writes to `STANDARD` need a stand-in now, and all stand-ins are among `disks`.
+    pub fn needs_stand_ins_among(&self, disks: &BTreeSet<DiskId>) -> bool {
+        let (table, writable) = (self.standard_table(), self.shard_disks().filter(|(id, _)| self.is_writable(**id)));
+        let stand_ins = BTreeSet::from_iter(self.stand_ins(table));
+        writable.count() < table.profile().write_quorum() && !stand_ins.is_empty() && stand_ins.is_subset(disks)
     }
 
     /// Returns whether `disk` is a stand-in that some pool uses.

@@ -6,18 +6,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::{Assumed, Drain};
+use cluster::{Assumed, Drain, HardwareCommand};
+use env::Bug;
 use jobs::{Group, Pass, Schedule};
-use meta::record::StorageClass;
-use meta::{Command, Refusal, query};
+use meta::query;
 use placement::{DiskId, PoolId, Profile};
 
 use super::planner::{Planned, Planner};
-use super::request::{ClassPlan, ClassRequest, Consent, DiskRequest};
+use super::request::{ClassPlan, Consent};
 use super::space::scale;
 use super::spread::{AMPLE_PARITY, Place, disks_per_node};
 use super::{ATTEMPTS_MAX, StorageClasses, of_cluster};
-use crate::error::{Error, ProposeError, Result};
+use crate::error::{Error, Result};
 use crate::store::Store;
 
 /// The time for which the hardware must be unchanged and complete, as a divisor of an intent epoch: 10 seconds. A node
@@ -69,9 +69,13 @@ impl Follower {
 
     async fn run_pass(&mut self, pass: &mut Pass) -> Result<()> {
         let (classes, epoch) = (self.store.classes(), self.store.config().epoch_period);
+        if Bug::OutageNarrowsCode.is_injected() && !self.store.cluster().health_status().missing.is_empty() {
+            let pool = self.store.cluster().topology().classes().standard_pool();
+            return classes.recode(pool, Profile::default_for(2, 2), Assumed::default(), |_| Ok(())).await;
+        }
         let now = self.store.env().clock.monotonic();
         let Some((hardware, target)) =
-            classes.hardware(&Assumed::default())?.and_then(|it| Some((it, classes.suggestion()?)))
+            classes.hardware(&Assumed::default()).map_err(of_cluster)?.and_then(|it| Some((it, classes.suggestion()?)))
         else {
             self.seen = None;
             return Ok(());
@@ -132,27 +136,33 @@ impl StorageClasses<'_> {
         present.parity() < AMPLE_PARITY || self.remedy_for(assumed).is_some()
     }
 
-    /// Returns the open pool of `STANDARD` and its next code, if its code follows the hardware and needs more disks
-    /// than the `assumed` ones.
-    pub(super) fn narrower(self, assumed: &Assumed) -> Result<Option<(PoolId, Profile)>> {
-        let present = self.store.cluster().topology().standard_table().profile();
-        let hardware = self.hardware(assumed)?.filter(|it| (1..present.shards()).contains(&it.disks.len()));
-        Ok(hardware.map(|Hardware { pool, disks, metadata_count }| {
+    /// Returns the hardware after `command`, or its refusal. If it is a drain that leaves too few disks for a code
+    /// that follows the hardware, also returns the open pool of `STANDARD` and its next code.
+    pub(super) async fn assume(
+        self,
+        command: HardwareCommand<'_>,
+    ) -> cluster::Result<(Assumed, Option<(PoolId, Profile)>)> {
+        let cluster = self.store.cluster();
+        cluster.publish_changes().await?;
+        let assumed = cluster.assume(command).await?;
+        let HardwareCommand::Drain(drain) = command else { return Ok((assumed, None)) };
+        let present = cluster.topology().standard_table().profile();
+        let hardware = self.hardware(&assumed)?.filter(|it| (1..present.shards()).contains(&it.disks.len()));
+        let narrower = hardware.map(|Hardware { pool, disks, metadata_count }| {
             (pool, Profile::default_for_nodes(&disks_per_node(&Vec::from_iter(disks.into_values()), metadata_count)))
-        }))
+        });
+        cluster.check_drain(drain, narrower.is_some()).await?;
+        Ok((assumed, narrower))
     }
 
-    /// Gives `STANDARD` the default code of the disks that are `assumed` to remain, if its code follows the
-    /// hardware and needs more. Returns the new code. Durable on return.
+    /// Replaces the open `pool` of `STANDARD` with one of the code `target` on the `assumed` hardware.
     ///
     /// # Errors
     ///
     /// `ConsentNeeded`, if `consent` is withheld, or is not stated and the store has not had that code within the last
     /// week; as [`StorageClasses::set`].
-    async fn narrow_for(self, assumed: Assumed, consent: Option<Consent>) -> Result<Option<Profile>> {
-        self.store.cluster().publish_changes().await.map_err(of_cluster)?;
+    async fn narrow(self, pool: PoolId, target: Profile, assumed: Assumed, consent: Option<Consent>) -> Result<()> {
         let present = self.store.cluster().topology().standard_table().profile();
-        let Some((pool, target)) = self.narrower(&assumed)? else { return Ok(None) };
         let (epoch, _) = self.store.metadata().query(|view| query::intent_epochs(view)).await?;
         let left_in = self.store.cluster().code_choice().left_in(target);
         let is_return = left_in.is_some_and(|left_in| epoch.0 <= left_in.saturating_add(RETURN_EPOCHS));
@@ -167,7 +177,7 @@ impl StorageClasses<'_> {
             );
             Err(Error::ConsentNeeded { reason })
         };
-        self.recode(pool, target, assumed, check).await.map(|()| Some(target))
+        self.recode(pool, target, assumed, check).await
     }
 
     /// Carries out `drain`, after a change to a narrower code if the code follows the hardware and needs the disks.
@@ -175,27 +185,34 @@ impl StorageClasses<'_> {
     ///
     /// # Errors
     ///
-    /// The outer error is that of the change, as for [`StorageClasses::set`]. The inner one is that of the drain.
+    /// The outer error is that of the change, as for [`StorageClasses::set`], or `ConsentNeeded` if `consent` is
+    /// withheld and uploads would stop. The inner one is that of the drain.
     pub async fn drain(self, drain: Drain<'_>, consent: Option<Consent>) -> Result<cluster::Result<Option<Profile>>> {
-        let (cluster, mut narrowed) = (self.store.cluster(), None);
-        if self.follows_hardware() {
-            match cluster.disks_to_drain(drain, true).await {
-                Ok(leaving) => narrowed = self.narrow_for(Assumed::without(leaving), consent).await?,
-                Err(error) => return Ok(Err(error)),
-            }
+        let (assumed, narrower) = match self.assume(HardwareCommand::Drain(drain)).await {
+            Ok(found) => found,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let cluster = self.store.cluster();
+        if consent == Some(Consent::Absent) && cluster.topology().needs_stand_ins_among(&assumed.leaving) {
+            let reason = "the metadata node stores the second copy of new objects while a disk or a node is missing: \
+                          uploads over 16 KiB would fail until that returns";
+            return Err(Error::ConsentNeeded { reason: reason.to_owned() });
         }
-        Ok(cluster.drain(drain, narrowed.is_some()).await.map(|()| narrowed))
+        if let Some((pool, target)) = narrower {
+            self.narrow(pool, target, assumed, consent).await?;
+        }
+        Ok(cluster.drain(drain, narrower.is_some()).await.map(|()| narrower.map(|(_, target)| target)))
     }
 
     /// Returns the `assumed` hardware, or `None` if the code is pinned or any other disk is missing.
-    fn hardware(self, assumed: &Assumed) -> Result<Option<Hardware>> {
+    fn hardware(self, assumed: &Assumed) -> cluster::Result<Option<Hardware>> {
         let (cluster, topology) = (self.store.cluster(), self.store.cluster().topology());
         let pool = topology.classes().standard_pool();
         let Some(settings) = topology.classes().disk_pool(pool) else { return Ok(None) };
-        if !self.follows_hardware() || !cluster.has_all_hardware(&assumed.leaving).map_err(of_cluster)? {
+        if !self.follows_hardware() || !cluster.has_all_hardware(&assumed.leaving)? {
             return Ok(None);
         }
-        let disks = cluster.disks_for(settings, assumed).map_err(of_cluster)?;
+        let disks = cluster.disks_for(settings, assumed)?;
         Ok(Some(Hardware { pool, disks, metadata_count: topology.metadata_node_count() }))
     }
 
@@ -208,25 +225,18 @@ impl StorageClasses<'_> {
         assumed: Assumed,
         check: impl Fn(&ClassPlan) -> Result<()> + Send + Sync,
     ) -> Result<()> {
-        self.require_classes().await?;
-        let (cluster, request) = (self.store.cluster(), DiskRequest { profile: Some(profile), ..Default::default() });
-        let (present, request) = (cluster.topology().standard_table().profile(), ClassRequest::Disks(request));
-        let mut planner = Planner::new(self.store, StorageClass::Standard, &request).await?;
-        planner.assumed = assumed;
+        let (cluster, mut planner) = (self.store.cluster(), Planner::of_standard(self.store, assumed));
+        let present = cluster.topology().standard_table().profile();
         for _ in 0..ATTEMPTS_MAX {
-            let Planned { plan, command } = planner.plan().await?;
+            let Planned { plan, command } = planner.plan_code(profile).await?;
             let Some(command) = command else { return Ok(()) };
             check(&plan)?;
             if command.expected != Some(pool) || !cluster.may_leave_code(present).await.map_err(of_cluster)? {
                 break;
             }
-            match self.store.metadata().propose(Command::SetClass(Box::new(command))).await {
-                Ok(_) => {
-                    tracing::info!(from = %present, to = %profile, plan.rewrite_bytes, "the erasure code follows the hardware");
-                    return cluster.publish_changes().await.map_err(of_cluster);
-                }
-                Err(ProposeError::Refused(Refusal::ClassChanged | Refusal::VersionChanged { .. })) => {}
-                Err(error) => return Err(error.into()),
+            if self.commit(command).await? {
+                tracing::info!(from = %present, to = %profile, plan.rewrite_bytes, "the erasure code follows the hardware");
+                return Ok(());
             }
         }
         Err(Error::ConcurrentChange)

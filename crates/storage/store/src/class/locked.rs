@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cluster::Assumed;
 use env::UnixMillis;
 use meta::{BucketId, View, query};
 
@@ -58,7 +59,8 @@ impl StorageClasses<'_> {
         }
         let strength = |class| {
             let table = topology.table_of(topology.classes().open_pool(class))?;
-            Some((table.profile().parity(), cluster.tolerance_when_whole(table).reads))
+            let tolerance = cluster.settled_tolerance(table, &Assumed::default()).ok();
+            Some((table.profile().parity(), tolerance.and_then(|it| it.reads)))
         };
         let (target_parity, after) = strength(target)?;
         StorageClass::ALL.into_iter().filter(|source| source.rank() < target.rank()).find(|source| {

@@ -25,7 +25,7 @@ pub use space::FILL_PERCENT_MAX;
 pub use crate::tier::TierRequest;
 
 use cluster::Assumed;
-use meta::command::ClassChange;
+use meta::command::{ClassChange, SetClass};
 use meta::{Command, Refusal, level, query};
 
 use self::planner::{Planned, Planner};
@@ -85,22 +85,26 @@ impl StorageClasses<'_> {
             }
             let Some(command) = command else { return Ok(plan) };
             let is_readdressing = matches!(command.change, ClassChange::Readdress { .. });
-            match self.store.metadata().propose(Command::SetClass(Box::new(command))).await {
-                Ok(_) if is_readdressing => {
-                    self.store.cluster().publish_changes().await.map_err(of_cluster)?;
-                    // An audit shows whether all objects are at the new address. The next plan changes the class.
-                    self.store.bodies().tiers.changes.notify_one();
-                }
-                Ok(_) => {
+            match self.commit(command).await? {
+                // An audit shows whether all objects are at the new address. The next plan changes the class.
+                true if is_readdressing => self.store.bodies().tiers.changes.notify_one(),
+                true => {
                     tracing::info!(%class, plan.rewrite_bytes, "storage class changed");
-                    self.store.cluster().publish_changes().await.map_err(of_cluster)?;
                     return Ok(plan);
                 }
-                Err(ProposeError::Refused(Refusal::ClassChanged | Refusal::VersionChanged { .. })) => {}
-                Err(error) => return Err(error.into()),
+                false => {}
             }
         }
         Err(Error::ConcurrentChange)
+    }
+
+    /// Commits and publishes `command`. Returns `false` if a class or a table has changed since its plan.
+    async fn commit(&self, command: SetClass) -> Result<bool> {
+        match self.store.metadata().propose(Command::SetClass(Box::new(command))).await {
+            Ok(_) => self.store.cluster().publish_changes().await.map(|()| true).map_err(of_cluster),
+            Err(ProposeError::Refused(Refusal::ClassChanged | Refusal::VersionChanged { .. })) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Returns whether the code follows the hardware after `request`, if that is a change.

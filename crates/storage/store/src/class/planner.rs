@@ -26,8 +26,8 @@ pub(super) struct Planned {
 }
 
 /// A request whose own validity has been checked.
-enum Wanted<'a> {
-    Disks(&'a DiskRequest),
+enum Wanted {
+    Disks(DiskRequest),
     Tier(Prepared),
     Remove,
 }
@@ -45,18 +45,18 @@ struct Home {
 pub(super) struct Planner<'a> {
     store: &'a Store,
     class: StorageClass,
-    wanted: Wanted<'a>,
+    wanted: Wanted,
     /// The result of the last pass over the write index, and the classes at its start.
     counted: Option<(Arc<Classes>, Arc<[Holding]>)>,
     /// The bytes in `counted` whose objects have the class, although their writes do not have it yet.
     following_bytes: u64,
     /// The hardware after the command that the change belongs to.
-    pub(super) assumed: Assumed,
+    assumed: Assumed,
 }
 
 impl<'a> Planner<'a> {
     /// Checks the parts of `request` that do not depend on the state of the cluster. Tests the access to a tier.
-    pub(super) async fn new(store: &'a Store, class: StorageClass, request: &'a ClassRequest) -> Result<Self> {
+    pub(super) async fn new(store: &'a Store, class: StorageClass, request: &ClassRequest) -> Result<Self> {
         let wanted = match (request, class) {
             (ClassRequest::Disks(DiskRequest { unpins: true, .. }), class) if class != StorageClass::Standard => {
                 return Err(refusal("only the erasure code of STANDARD can follow the hardware"));
@@ -64,7 +64,7 @@ impl<'a> Planner<'a> {
             (ClassRequest::Disks(request), _) => {
                 let checked = request.disk_kind.iter().flatten().try_for_each(|kind| cluster::check_disk_kind(kind));
                 checked.map_err(|error| refusal(error.to_string()))?;
-                Wanted::Disks(request)
+                Wanted::Disks(request.clone())
             }
             (ClassRequest::Remove, StorageClass::Standard) => return Err(refusal("STANDARD cannot be removed")),
             (ClassRequest::Remove, _) => Wanted::Remove,
@@ -73,7 +73,20 @@ impl<'a> Planner<'a> {
             }
             (ClassRequest::Tier(request), _) => Wanted::Tier(tier::prepare(store, class, request).await?),
         };
-        Ok(Self { store, class, wanted, counted: None, following_bytes: 0, assumed: Assumed::default() })
+        Ok(Self { class, wanted, ..Self::of_standard(store, Assumed::default()) })
+    }
+
+    /// Returns a planner for codes of `STANDARD` on the `assumed` hardware.
+    pub(super) fn of_standard(store: &'a Store, assumed: Assumed) -> Self {
+        let wanted = Wanted::Disks(DiskRequest::default());
+        Self { store, class: StorageClass::Standard, wanted, counted: None, following_bytes: 0, assumed }
+    }
+
+    /// Plans a change of only the erasure code.
+    pub(super) async fn plan_code(&mut self, profile: Profile) -> Result<Planned> {
+        self.store.classes().require_classes().await?;
+        self.wanted = Wanted::Disks(DiskRequest { profile: Some(profile), ..DiskRequest::default() });
+        self.plan().await
     }
 
     /// Plans the request against the newest state.
@@ -113,7 +126,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns the amount of data of each class in each pool. Counts again only if the `classes` have changed.
-    async fn holdings(&mut self, classes: &Arc<Classes>) -> Result<Arc<[Holding]>> {
+    pub(super) async fn holdings(&mut self, classes: &Arc<Classes>) -> Result<Arc<[Holding]>> {
         if let Some((_, holdings)) = self.counted.as_ref().filter(|(counted, _)| counted == classes) {
             return Ok(holdings.clone());
         }
@@ -371,11 +384,8 @@ impl Survey<'_> {
     /// A pool that lacks a disk may not tolerate the loss of a node until the disk has returned or is rebuilt. The
     /// present tolerances then do not show that a wider profile gives up this protection.
     fn hidden_decline(&self, pool: PoolId, table: &Table) -> Option<(FaultTolerance, FaultTolerance)> {
-        let before = self.cluster.tolerance_when_whole(self.topology.table_of(pool)?);
-        let after = match self.assumed.adds_disk() {
-            true => self.cluster.settled_tolerance(table, &self.assumed).ok()?,
-            false => self.cluster.tolerance_when_whole(table),
-        };
+        let before = self.cluster.settled_tolerance(self.topology.table_of(pool)?, &Assumed::default()).ok()?;
+        let after = self.cluster.settled_tolerance(table, &self.assumed).ok()?;
         is_lower(before.reads?, after.reads?).then_some((before, after))
     }
 }

@@ -1,16 +1,17 @@
 //! The preview of a command for disks or nodes: what it does to each storage class on disks, once all data has moved.
 
+use std::sync::Arc;
+
 use cluster::{Assumed, FileSystemSpace, HardwareCommand};
 use meta::record::{PoolState, StorageClass};
 use placement::{Losses, Profile, Slot, Table};
 
 use super::hardware::{check_gain, choices};
 use super::planner::Planner;
-use super::request::{ClassPlan, ClassRequest, DiskRequest};
-use super::space::{capacity_of, moved_bytes, scale};
+use super::space::{moved_bytes, scale};
 use super::{StorageClasses, of_cluster};
 use crate::error::{Error, Result};
-use crate::maintenance::rewrite;
+use crate::maintenance::rewrite::Holding;
 
 /// How a class stores its data on some hardware.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,35 +46,22 @@ impl StorageClasses<'_> {
     ///
     /// The outer error is as for [`StorageClasses::plan`]. The inner one is the refusal of the command.
     pub async fn preview(self, command: HardwareCommand<'_>) -> Result<cluster::Result<Vec<Effect>>> {
-        let cluster = self.store.cluster();
-        cluster.publish_changes().await.map_err(of_cluster)?;
-        let is_drain = matches!(command, HardwareCommand::Drain(_));
-        let mut assumed = cluster.assume(command, self.follows_hardware()).await;
-        let narrower = assumed.as_ref().ok().filter(|_| is_drain).map(|it| self.narrower(it)).transpose()?.flatten();
-        if is_drain && narrower.is_none() && self.follows_hardware() {
-            assumed = cluster.assume(command, false).await;
-        }
-        let assumed = match assumed {
-            Ok(assumed) => assumed,
+        let (assumed, narrower) = match self.assume(command).await {
+            Ok(found) => found,
             Err(refusal) => return Ok(Err(refusal)),
         };
+        let mut planner = Planner::of_standard(self.store, assumed.clone());
         let (standard, note) = match narrower {
-            Some((_, profile)) => self.plan_on(&assumed, profile).await.map(|_| (profile, None))?,
-            None => self.followed_code(&assumed).await?,
+            Some((_, profile)) => planner.plan_code(profile).await.map(|_| (profile, None))?,
+            None => self.followed_code(&mut planner, &assumed).await?,
         };
-        self.effects(&assumed, standard, note).await.map(Ok)
-    }
-
-    async fn plan_on(self, assumed: &Assumed, profile: Profile) -> Result<ClassPlan> {
-        self.require_classes().await?;
-        let request = ClassRequest::Disks(DiskRequest { profile: Some(profile), ..Default::default() });
-        let mut planner = Planner::new(self.store, StorageClass::Standard, &request).await?;
-        planner.assumed = assumed.clone();
-        Ok(planner.plan().await?.plan)
+        let topology = self.store.cluster().topology();
+        let holdings = planner.holdings(topology.classes()).await?;
+        self.effects(&assumed, &holdings, standard, note).await.map(Ok).map_err(of_cluster)
     }
 
     /// Returns the code that `STANDARD` gets by itself on the `assumed` hardware, and the note of its [`Effect`].
-    async fn followed_code(self, assumed: &Assumed) -> Result<(Profile, Option<String>)> {
+    async fn followed_code(self, planner: &mut Planner<'_>, assumed: &Assumed) -> Result<(Profile, Option<String>)> {
         let present = self.store.cluster().topology().standard_table().profile();
         let Some(target) = self.suggestion_for(assumed) else { return Ok((present, None)) };
         if !self.follows_hardware() {
@@ -84,7 +72,7 @@ impl StorageClasses<'_> {
         }
         let mut obstacle = None;
         for profile in choices(present, target) {
-            let plan = self.plan_on(assumed, profile).await;
+            let plan = planner.plan_code(profile).await.map(|planned| planned.plan);
             match plan.and_then(|plan| check_gain(present, profile, &plan, true).map(|()| plan.rewrite_bytes)) {
                 Ok(bytes) if bytes == 0 || self.is_urgent(assumed) => return Ok((profile, None)),
                 Ok(_) => return Ok((profile, Some("the code changes after a day with the same disks".to_owned()))),
@@ -96,28 +84,28 @@ impl StorageClasses<'_> {
     }
 
     /// Compares each open pool with one on the `assumed` hardware. That of `STANDARD` gets the code `standard`.
-    async fn effects(self, assumed: &Assumed, standard: Profile, mut note: Option<String>) -> Result<Vec<Effect>> {
+    async fn effects(
+        self,
+        assumed: &Assumed,
+        holdings: &[Holding],
+        standard: Profile,
+        mut note: Option<String>,
+    ) -> cluster::Result<Vec<Effect>> {
         let (cluster, topology) = (self.store.cluster(), self.store.cluster().topology());
-        let (present, holdings) = (cluster.file_system_space().await, rewrite::count(self.store).await?);
+        let present = cluster.file_system_space().await;
         let (future, mut effects) = (assumed.file_systems(present.clone()), Vec::new());
-        let protection = |table: &Table, assumed: &Assumed, file_systems: &[FileSystemSpace]| {
-            let (profile, tolerance) = (table.profile(), cluster.settled_tolerance(table, assumed)?.reads);
-            let is_complete = table.slots().all(|slot| slot != Slot::Vacant);
-            let usable_bytes = scale(capacity_of(table, file_systems), profile.data().into(), profile.shards());
-            cluster::Result::Ok(Protection { profile, tolerance: tolerance.filter(|_| is_complete), usable_bytes })
-        };
         let open = Vec::from_iter(topology.classes().disk_pools().filter(|(_, it, _)| it.state == PoolState::Open));
         for (pool, record, settings) in open {
             let (Some(table), is_standard) = (topology.table_of(pool), record.class == StorageClass::Standard) else {
                 continue;
             };
             let profile = if is_standard { standard } else { table.profile() };
-            let planned = cluster.settled_table((table, settings), profile, assumed).await.map_err(of_cluster)?;
+            let planned = cluster.settled_table((table, settings), profile, assumed).await?;
             let held = || holdings.iter().filter(|holding| holding.home == pool);
             effects.push(Effect {
                 class: record.class,
-                before: protection(table, &Assumed::default(), &present).map_err(of_cluster)?,
-                after: protection(&planned, assumed, &future).map_err(of_cluster)?,
+                before: self.protection(table, &Assumed::default(), &present).await?,
+                after: self.protection(&planned, assumed, &future).await?,
                 move_bytes: match profile == table.profile() {
                     true => moved_bytes(held().map(|it| it.stored_bytes).sum(), table, &planned),
                     false => scale(held().map(|it| it.bytes).sum(), profile.shards(), profile.data().into()),
@@ -127,5 +115,17 @@ impl StorageClasses<'_> {
         }
         effects.sort_by_key(|effect| effect.class != StorageClass::Standard);
         Ok(effects)
+    }
+
+    async fn protection(
+        self,
+        table: &Arc<Table>,
+        assumed: &Assumed,
+        file_systems: &[FileSystemSpace],
+    ) -> cluster::Result<Protection> {
+        let (cluster, is_complete) = (self.store.cluster(), table.slots().all(|slot| slot != Slot::Vacant));
+        let tolerance = cluster.settled_tolerance(table, assumed)?.reads.filter(|_| is_complete);
+        let usable_bytes = cluster.usable_bytes(table.clone(), file_systems).await;
+        Ok(Protection { profile: table.profile(), tolerance, usable_bytes })
     }
 }

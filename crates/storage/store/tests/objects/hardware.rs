@@ -179,6 +179,16 @@ async fn a_small_disk_does_not_limit_the_space_of_all() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_usable_space_of_a_preview_covers_the_reported_capacity() {
+    let node = Running::start(3, 8 << 30, Some("1+2")).await;
+    node.files.set_capacity(&disk_path(2), 1 << 30);
+    let usable = node.preview(HardwareCommand::Label(&node.id_of(0), "ssd")).await.unwrap().before.usable_bytes;
+    let available = node.cluster.capacity().await.available;
+    assert!(4 << 30 < available && available / 100 * 99 < usable, "{usable} of {available}");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pinned_code_stays_until_it_is_unpinned() {
     let node = Running::start(1, 1 << 30, None).await;
     node.set(DiskRequest { profile: "1+0".parse().ok(), ..DiskRequest::default() }).await;

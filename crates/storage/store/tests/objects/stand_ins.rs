@@ -1,6 +1,8 @@
 //! Two servers with one disk each and a metadata node accept writes while a server is down (I36).
 
-use cluster::{NodeCommand, Role};
+use cluster::{Drain, NodeCommand, Role};
+use store::Error;
+use store::class::Consent;
 
 use crate::hardware::eventually;
 use crate::members::{Settings, World};
@@ -41,6 +43,17 @@ async fn a_metadata_node_keeps_the_second_copy_until_a_server_can_take_it() {
     })
     .await;
     assert!([0, 2].iter().all(|server| 5 <= world.members[*server].shard_count()), "each server has all five stripes");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_removal_of_a_metadata_node_that_stands_in_needs_consent() {
+    let world = without_a_server().await;
+    let server = &world.members[0];
+    eventually("the node is down", async || server.store.health_status().sentence().contains("has been down")).await;
+    put_when_possible(&world, "key").await;
+    let asked = server.store.classes().drain(Drain::Removal(3), Some(Consent::Absent)).await;
+    assert!(matches!(asked, Err(Error::ConsentNeeded { .. })), "{asked:?}");
     world.close().await;
 }
 

@@ -1,4 +1,4 @@
-//! Sends a command that drains disks, and asks before it narrows the erasure code.
+//! Sends a command that drains disks, and asks before it narrows the erasure code or stops uploads.
 
 use admin_wire::query::DrainConsent;
 use serde_json::Value;
@@ -30,7 +30,7 @@ pub(super) async fn send(session: &Session, arguments: &AdminArguments) -> anyho
         Err(error) if needs_confirmation(&error) => eprintln!("{}", error.downcast::<Rejected>()?.reason),
         response => return response,
     }
-    consent(arguments.yes).confirm("Change the erasure code, and drain?")?;
+    consent(arguments.yes).confirm("Drain anyway?")?;
     send(true).await
 }
 

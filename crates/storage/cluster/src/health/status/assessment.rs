@@ -90,10 +90,4 @@ impl Evidence {
         }
         disks
     }
-
-    /// Computes the failures that `table` would tolerate with all disks and nodes available, after any rebuilding.
-    pub(crate) fn tolerance_when_whole(&self, table: &Table) -> FaultTolerance {
-        let disks = self.disks_among(self.topology.disks().iter(), |_| true);
-        FaultTolerance::when_settled(table, &disks, &self.voters_among(self.voters.iter(), &disks))
-    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use placement::{DiskId, FaultTolerance, LiveDisk, NodeId, RackId, Table, Witnesses};
+use placement::{DiskId, FaultTolerance, LiveDisk, NodeId, RackId, Slot, Table, Witnesses};
 
 use super::evidence::Evidence;
 use crate::admin::{Assumed, NEW_DISK};
@@ -31,11 +31,13 @@ impl Evidence {
         let node_count = staying().filter(|(_, record)| record.role.stores_shards()).count();
         let mirror_count = self.mirror_count.max(mirrors_for(table.profile(), chosen.len(), node_count));
         let (mut disks, mut devices) = (BTreeMap::new(), BTreeMap::new());
-        for (node, record) in staying() {
+        // A disk that is being drained counts for as long as the table needs it.
+        let holders = BTreeSet::from_iter(table.slots().filter_map(Slot::write_target));
+        for (node, record) in fleet.nodes.members.iter().map(|(id, record)| (NodeId(*id), record)) {
             let mut own: Vec<(NodeId, DiskId, &Entry)> = fleet.disks().filter(|(of, ..)| *of == node).collect();
             // A drained node keeps its metadata on its empty disks.
-            if own.iter().any(|(_, _, entry)| !entry.state.is_draining()) {
-                own.retain(|(_, _, entry)| !entry.state.is_draining());
+            if record.leaving || own.iter().any(|(_, _, entry)| !entry.state.is_draining()) {
+                own.retain(|(_, id, entry)| holders.contains(id) || !(record.leaving || entry.state.is_draining()));
             }
             let mut device = |id| {
                 let next = devices.len() as u64;
