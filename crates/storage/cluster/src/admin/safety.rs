@@ -37,8 +37,8 @@ impl Cluster {
     /// Checks whether `node` can be stopped, based on this node's view.
     ///
     /// A stop is safe if reads, writes and metadata commits work without the node, and no move or rebuild uses its
-    /// disks. The check uses the current places of all shards, and counts only the nodes that respond to it. It reads
-    /// all manifests if the handoff index is incomplete.
+    /// disks, and if it could start again (I34). The check uses the current places of all shards, and counts only the
+    /// nodes that respond to it. It reads all manifests if the handoff index is incomplete.
     ///
     /// # Errors
     ///
@@ -58,6 +58,13 @@ impl Cluster {
             safety.object(format!("without this node, {shortfall}"));
             safety.reasons.extend(evidence.unknowns());
             safety.needs_audit = evidence.has_unindexed_handoffs();
+        }
+        let responds = |disk| topology.disks().get(&disk).is_some_and(|it| it.is_responsive());
+        let lacks_disk = fleet.all_disks().any(|(of, id, it)| of.0 == node && !it.state.is_removed() && !responds(id));
+        if let Some(NodeId(other)) = evidence.other_missing_voter(NodeId(node)).filter(|_| lacks_disk) {
+            safety.object(format!(
+                "this voter lacks a disk, so it would not start until node {other} responds: replace or delete the disk"
+            ));
         }
         let is_filled = |slot: &Slot| slot.settled().is_some() && slot.read_sources().any(|disk| disks.contains(&disk));
         let filled = topology.slots().filter(is_filled).count();

@@ -147,6 +147,26 @@ async fn an_upgrade_indexes_the_older_handoff_shards() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_voter_that_lacks_a_disk_must_not_stop_while_another_voter_is_down() {
+    let mut world = start("2+2", 3, 2).await;
+    eventually("no node can stop", async || stoppable(&world.members[0], 3).await == [true; 3]).await;
+    let position = world.members.iter().rposition(|member| !member.cluster.is_leader()).unwrap();
+    let damaged = (position + 1) % 3;
+    let node = world.members[damaged].cluster.node().0;
+    let would_wait = async |member: &Member| {
+        let judged = member.maintenance.judge_stop(node).await;
+        judged.is_ok_and(|it| it.reasons.iter().any(|reason| reason.contains("would not start")))
+    };
+    world.lose(&[(damaged, 1)].into(), 2).await;
+    assert!(!would_wait(&world.members[0]).await);
+    world.members.remove(position).kill().await;
+    eventually("the start is not considered", async || would_wait(&world.members[0]).await).await;
+    for member in world.members {
+        member.kill().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_does_not_respond_is_not_relied_on_before_it_is_declared_down() {
     let mut world = start("2+2", 3, 2).await;
     eventually("no node can stop", async || stoppable(&world.members[0], 3).await == [true; 3]).await;

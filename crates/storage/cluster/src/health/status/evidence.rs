@@ -116,6 +116,11 @@ impl Evidence {
             || (self.assumptions.is_strict && self.is_silent(node))
     }
 
+    /// Returns a voter that is down besides `node`, if `node` is a voter.
+    pub(crate) fn other_missing_voter(&self, node: NodeId) -> Option<NodeId> {
+        self.voters.iter().copied().find(|other| *other != node && self.voters.contains(&node) && self.is_down(*other))
+    }
+
     fn rack(&self, node: NodeId) -> RackId {
         self.availability.racks.get(&node).copied().unwrap_or(RackId(0))
     }
@@ -186,7 +191,7 @@ impl Evidence {
 
     /// Describes `disks` as available, except those of a node that has no mirror among them. A disk whose drive and
     /// file system are unknown is assumed to have its own.
-    pub(super) fn disks_among<'a>(
+    fn disks_among<'a>(
         &self,
         disks: impl Iterator<Item = (&'a DiskId, &'a ClusterDisk)>,
         is_target: impl Fn(DiskId) -> bool,

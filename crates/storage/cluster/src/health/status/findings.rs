@@ -143,9 +143,12 @@ impl Evidence {
         }
         let uncounted = "shards on handoff disks are not counted until the upgrade is finished";
         let uncounted = self.availability.stripes.lacks_handoff_index.then(|| uncounted.to_owned());
-        let witnesses = self.running_voters().witnesses.filter(|it| it.count == 2 && 1 < self.node_count());
-        let sole =
-            witnesses.map(|_| "the only voter needs both of its disks (a third node removes that limit)".to_owned());
+        let needed = match self.running_voters().witnesses.map(|it| it.count) {
+            Some(1) if self.node_count() == 2 => Some("its disk"),
+            Some(2) if 1 < self.node_count() => Some("both of its disks"),
+            _ => None,
+        };
+        let sole = needed.map(|disks| format!("the only voter needs {disks} (a third node removes that limit)"));
         let storage_count = self.topology.storage_nodes().len();
         let metadata_count = self.node_count().saturating_sub(storage_count);
         let few = self.topology.lacks_metadata_nodes().then(|| {

@@ -207,6 +207,12 @@ fn a_standalone_node_needs_its_witnesses() {
 }
 
 #[test]
+fn two_nodes_name_their_only_voter_as_the_risk() {
+    let sentence = Scene::new((1, 1), 2, 1).sentence();
+    assert!(sentence.starts_with("AT RISK: the only voter needs its disk (a third node"), "{sentence}");
+}
+
+#[test]
 fn a_read_only_node_is_ready_and_names_the_remedy_only_in_the_sentence() {
     let evidence = reporting(&Scene::new((2, 2), 4, 4), |report| report.read_only = Some("run `remedy`.".to_owned()));
     let status = HealthStatus::of(&Evidence { can_commit: false, ..evidence });
