@@ -117,13 +117,14 @@ impl Monitor {
         let (site, formatted) = self.check_addition(&fleet, &path).await?;
         let roster = self.disks.roster();
         let known = formatted.filter(|disk| roster.disks.contains_key(disk));
-        let (env, topology) = (self.env.clone(), self.publisher.current());
+        let (env, mut devices) = (self.env.clone(), self.devices.clone());
+        super::kind::inspect_devices(&env, &self.probes, &self.publisher.current(), &mut devices).await;
         let replaces = known.or(roster.at(&site.path).map(|(disk, _)| disk));
         let inspected = self.env.blocking(move || {
             formatted.map_or_else(|| super::check_format(&env, &site.path), |_| Ok(()))?;
-            Candidate::inspect(&env, &topology, &site.path, replaces)
+            Candidate::inspect(&env, devices, &site.path, replaces)
         });
-        let silent = || disk::Error::Failed { path, reason: "a disk of the node is not responding".to_owned() };
+        let silent = || disk::Error::Failed { path, reason: "the directory is not responding".to_owned() };
         with_timeout(&self.env, inspected).await.ok_or_else(silent)?
     }
 

@@ -12,7 +12,6 @@ use super::kind::Device;
 use super::open::weight_of;
 use crate::admin::NEW_DISK;
 use crate::error::{Error, Result};
-use crate::topology::Topology;
 
 /// The field order is part of the format (`docs/formats/node-calls.md`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,15 +29,16 @@ pub(crate) struct Candidate {
 }
 
 impl Candidate {
-    /// Inspects the directory `path`, which may not exist yet. Blocks.
-    pub(super) fn inspect(env: &Env, topology: &Topology, path: &Path, replaces: Option<DiskId>) -> Result<Self> {
+    /// Inspects the directory `path`, which may not exist yet, beside the `devices` of the node's disks. Blocks.
+    pub(super) fn inspect(
+        env: &Env,
+        mut devices: BTreeMap<DiskId, Device>,
+        path: &Path,
+        replaces: Option<DiskId>,
+    ) -> Result<Self> {
         let existing = path.ancestors().find(|above| env.files.exists(above).unwrap_or(true)).unwrap_or(path);
         let failed = |source| Error::Io { operation: "measurement", path: existing.to_owned(), source };
         let (space, own) = (env.files.space(existing).map_err(failed)?, Device::inspect(env, existing));
-        let inspect = |disk: &std::sync::Arc<disk::Disk>| {
-            Some((DiskId(disk.identity().disk_id), Device::inspect(env, disk.path())?))
-        };
-        let mut devices: BTreeMap<DiskId, Device> = topology.local_disks().filter_map(inspect).collect();
         let shared = devices.iter().find(|(_, device)| own.as_ref().is_some_and(|own| own.number == device.number));
         let (file_system_of, kind) = (shared.map(|(id, _)| *id), own.as_ref().and_then(|own| own.kind));
         devices.extend(own.map(|own| (NEW_DISK, own)));
