@@ -77,6 +77,8 @@ pub struct Cluster {
     pub(crate) env: Env,
     pub(crate) mirror_count: usize,
     pub(crate) has_redundant_volumes: bool,
+    /// Whether the node was started with an erasure code.
+    pub(crate) is_code_given: bool,
     /// The number of machines that this node was told to form a cluster with, including itself.
     pub(crate) listed_count: usize,
     pub(crate) log_segment_bytes: u64,
@@ -214,6 +216,11 @@ impl Cluster {
         self.consensus.local().map_or(UnixMillis(0), |local| local.raft.times().confirmed)
     }
 
+    /// Returns the date that new objects and snapshots get. It is later than [`Cluster::clock`] if that has gone back.
+    pub fn date(&self) -> UnixMillis {
+        self.consensus.local().map_or_else(|| self.env.clock.now(), |local| local.raft.times().date)
+    }
+
     /// Takes an operator's word that it is now `time`, so that the confirmed time no longer lags. The other metadata
     /// nodes follow at their next poll of the clocks.
     ///
@@ -221,8 +228,8 @@ impl Cluster {
     pub fn confirm_clock(&self, time: UnixMillis) -> Option<UnixMillis> {
         let raft = self.consensus.raft();
         let times = Some(raft.times()).filter(|times| times.agree_with(time))?;
-        raft.timekeeper().confirm(times.date);
-        Some(times.date)
+        raft.timekeeper().confirm(times.latest);
+        Some(times.latest)
     }
 
     /// Returns the clock for client requests: the local clock, corrected if the majority of nodes disagrees with it.

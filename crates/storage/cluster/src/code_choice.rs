@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use env::Bug;
 use meta::record::StorageClass;
 use meta::{Consensus, View, query};
 use placement::{DiskId, Profile};
@@ -59,7 +60,7 @@ impl CodeChoice {
 
     /// Returns whether the code follows the hardware.
     pub fn follows(&self) -> bool {
-        matches!(self.chooser, Some(Chooser::Default | Chooser::Requested))
+        matches!(self.chooser, Some(Chooser::Default | Chooser::Requested)) || Bug::PinnedCodeFollows.is_injected()
     }
 
     /// Returns the intent epoch in which the store has last left `profile` by itself.
@@ -108,7 +109,16 @@ impl CodeChoice {
 impl Cluster {
     /// Returns the choice in this node's newest view.
     pub fn code_choice(&self) -> CodeChoice {
-        CodeChoice::read(self.consensus.newest().view.as_ref())
+        let mut choice = CodeChoice::read(self.consensus.newest().view.as_ref());
+        self.pin_given_code(&mut choice);
+        choice
+    }
+
+    /// Applies the pin of this node's start, which metadata that was full or read-only has not recorded.
+    fn pin_given_code(&self, choice: &mut CodeChoice) {
+        if self.is_code_given && choice.chooser == Some(Chooser::Default) {
+            choice.chooser = Some(Chooser::Operator);
+        }
     }
 
     /// Returns whether the volumes of this node are declared redundant.
@@ -140,6 +150,7 @@ impl Cluster {
     pub async fn may_leave_code(&self, profile: Profile) -> Result<bool> {
         let (epoch, _) = query::intent_epochs(self.consensus.read().await?.view.as_ref())?;
         documents::change(&self.consensus(), CODE_CHOICE, |choice: &mut CodeChoice| {
+            self.pin_given_code(choice);
             choice.left.extend(choice.follows().then_some((profile, epoch.0)));
             Ok(choice.follows())
         })
@@ -163,7 +174,23 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
+    use env::{Env, SimFiles};
+
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_given_code_is_pinned_although_the_start_could_not_record_it() {
+        let (files, profile) = (SimFiles::new(1), Profile::new(1, 0).unwrap());
+        files.mount("/disk".as_ref());
+        let mut config = ClusterConfig { profile: Some(profile), ..ClusterConfig::new(vec!["/disk".into()]) };
+        config.meta.log_segment_bytes = 256 << 10;
+        config.extent_size_max = 1 << 20;
+        let cluster = Cluster::open(&Env { files: Arc::new(files), ..Env::real() }, config).await.unwrap();
+        let forget = |choice: &mut CodeChoice| Ok(choice.chooser.replace(Chooser::Default));
+        documents::change(&cluster.consensus(), CODE_CHOICE, forget).await.unwrap();
+        assert!(!cluster.code_choice().follows() && !cluster.may_leave_code(profile).await.unwrap());
+        cluster.close().await.unwrap();
+    }
 
     #[test]
     fn golden_code_choice() {

@@ -339,6 +339,7 @@ impl Parts {
             env: self.env.clone(),
             mirror_count: self.config.meta.mirror_count,
             has_redundant_volumes: self.config.has_redundant_volumes,
+            is_code_given: self.config.profile.is_some(),
             listed_count: self.config.node.iter().flat_map(|node| &node.discovery).map(|all| all.listed.len()).sum(),
             log_segment_bytes: self.config.meta.log_segment_bytes,
             has_new_disks: !admitted.is_empty(),
