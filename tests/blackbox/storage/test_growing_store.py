@@ -156,6 +156,20 @@ def test_recover_finds_the_added_disks_without_the_named_one(make_server):
     assert done.returncode == 0 and "node 1 of cluster" in done.stdout, done
 
 
+def test_the_wait_for_a_drain_ends_for_a_dead_disk_without_data(make_server):
+    server = make_server(disks=4, flags=["--erasure", "2+1"]).start()
+    operator = Operator(server)
+    disk = operator.disk_id(server.disks[3])
+    operator("admin", "disk", "drain", disk, "--wait")
+    server.lose_disk(3)
+    wait_until(lambda: [it["state"] for it in operator.overview()["disks"] if it["id"] == disk] == ["absent"], what="the absence")
+    waiting = operator.start("admin", "disk", "drain", disk, "--wait")
+    try:
+        assert waiting.wait(60) == 0
+    finally:
+        waiting.kill()
+
+
 def test_a_drain_names_the_mirror_that_no_other_disk_takes(make_server):
     server = make_server(disks=4, flags=["--erasure", "2+1"]).start()
     [spare] = [disk for disk in server.disks if not (disk / "meta/mirror").exists()]

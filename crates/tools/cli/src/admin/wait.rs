@@ -73,6 +73,11 @@ impl Goal {
             };
             calm = if is_reached { calm + 1 } else { 0 };
             if calm == self.looks() {
+                drop(status);
+                if let Self::Gone(node) = self {
+                    // The node erases its disks after it has closed its connections, so no response can confirm it.
+                    eprintln!("node {node} has left, but its erasure is not confirmed: keep it running until it exits");
+                }
                 return Ok(());
             }
             blocked = if !is_reached && self.is_blocked(&seen) { blocked + 1 } else { 0 };
@@ -118,10 +123,13 @@ impl Goal {
     }
 
     fn is_seen(&self, seen: &Overview) -> bool {
-        // A disk that was declared lost counts as empty, because it has no data to move.
-        let is_empty = |state: &DiskState| matches!(state, DiskState::Empty | DiskState::Out | DiskState::Removed);
+        // A missing disk never reports that it is empty. Without slots, or once it is lost, it has no data to move.
+        let is_empty = |disk: &Disk| {
+            matches!(disk.state, DiskState::Empty | DiskState::Out | DiskState::Removed)
+                || (is_away(disk) && disk.slots == 0)
+        };
         match self {
-            Self::EmptyDisk(_) | Self::EmptyNode(_) => self.drained(seen).all(|disk| is_empty(&disk.state)),
+            Self::EmptyDisk(_) | Self::EmptyNode(_) => self.drained(seen).all(is_empty),
             Self::Gone(node) => seen.nodes.iter().all(|member| member.id != *node),
             Self::Settled | Self::Healed => seen.slots_moving + seen.slots_rebuilding == 0,
         }
@@ -154,14 +162,8 @@ impl Goal {
                 disk.node, disk.path
             ));
         }
-        let is_away = |state: &DiskState| matches!(state, DiskState::Absent | DiskState::Offline);
-        if let Some(Disk { id, state, .. }) = self.drained(seen).find(|disk| is_away(&disk.state) && disk.slots == 0) {
-            return Some(format!(
-                "waiting for the {state} disk (if it will not return, run `stonecrop admin disk delete {id}` now)"
-            ));
-        }
         let is_incomplete = 0 < seen.slots_vacant
-            || seen.disks.iter().any(|disk| 0 < disk.slots && is_away(&disk.state))
+            || seen.disks.iter().any(|disk| 0 < disk.slots && is_away(disk))
             || seen.nodes.iter().any(|node| node.state == NodeState::Down);
         let missing = seen.verdict.as_ref().map(|verdict| verdict.missing.join(", ")).unwrap_or_default();
         let is_idle = if *self == Self::Healed { seen.heal.rate } else { seen.rebalance.rate }.is_none_or(|it| it == 0);
@@ -173,4 +175,8 @@ impl Goal {
         let rewrite = seen.rewrite.as_ref().filter(|rewrite| is_drain && is_idle && 0 < rewrite.pools_left)?;
         Some(format!("waiting for the rewrite ({})", rewrite.summary(bytes, span)))
     }
+}
+
+fn is_away(disk: &Disk) -> bool {
+    matches!(disk.state, DiskState::Absent | DiskState::Offline)
 }
