@@ -24,6 +24,7 @@ SWEEPS = [
     (10, "--seed 1 --seconds 40"),
     (200, "--seed 1 --careless"),
     (1000, "--seed 1 --seconds 4 --promise"),
+    (1000, "--seed 1 --mistakes"),
     (100, "--seed 1 --sick-disks"),
     (100, "--seed 1 --risk"),
     (42, "--seed 1 --seconds 6 --storage"),

@@ -56,6 +56,10 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
     #[arg(conflicts_with_all = ["sick_disks", "risk"])]
     storage: bool,
+    /// Make one mistake of an operator: an old image, a clone, missing mounts, wrong clocks or a change of hardware.
+    #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
+    #[arg(conflicts_with_all = ["sick_disks", "risk", "storage"])]
+    mistakes: bool,
     /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]
     trace: bool,
@@ -119,6 +123,7 @@ fn main() -> ExitCode {
                 has_sick_disks: arguments.sick_disks,
                 tests_risk_order: arguments.risk,
                 has_storage_nodes: arguments.storage,
+                has_mistakes: arguments.mistakes,
                 is_verbose: trace,
             };
             print(&arguments, &simulation.run())
@@ -192,6 +197,7 @@ fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
         ("--sick-disks", arguments.sick_disks),
         ("--risk", arguments.risk),
         ("--storage", arguments.storage),
+        ("--mistakes", arguments.mistakes),
         ("--careless", careless),
     ];
     let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];

@@ -2,7 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use env::{Clock, UnixMillis};
@@ -19,6 +19,8 @@ pub(super) struct SimClock {
     last: AtomicU64,
     /// The boot id, which combines the machine number and its boot count.
     boot: AtomicU64,
+    /// Whether the kernel reports the wall clock as synchronized, whatever its skew.
+    has_time_service: AtomicBool,
 }
 
 impl SimClock {
@@ -38,6 +40,11 @@ impl SimClock {
     /// Sets how far the machine's wall clock is ahead of the simulation time.
     pub(super) fn set_skew(&self, millis: i64) {
         self.skew_millis.store(millis, Ordering::Relaxed);
+    }
+
+    /// Makes the kernel report the wall clock as synchronized.
+    pub(super) fn start_time_service(&self) {
+        self.has_time_service.store(true, Ordering::Relaxed);
     }
 
     /// Records a reboot by changing the boot id.
@@ -62,6 +69,10 @@ impl Clock for SimClock {
 
     fn boot_id(&self) -> Option<u128> {
         Some(self.boot.load(Ordering::Relaxed).into())
+    }
+
+    fn kernel_time(&self) -> Option<UnixMillis> {
+        self.has_time_service.load(Ordering::Relaxed).then(|| self.now())
     }
 
     #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]

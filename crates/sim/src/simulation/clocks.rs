@@ -9,7 +9,7 @@ use crate::rng::Rng;
 
 /// Maximum skew of a healthy clock, in either direction.
 const ERROR_MILLIS: i64 = 20_000;
-const DAY_MILLIS: i64 = 24 * 3600 * 1000;
+pub(super) const DAY_MILLIS: i64 = 24 * 3600 * 1000;
 
 /// The clock fault injector, which sets the machines' clocks.
 pub(super) struct Clocks {

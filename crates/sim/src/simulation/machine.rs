@@ -41,7 +41,7 @@ pub(super) const BROUGHT_COPIES: &str = "/copies";
 /// The initial port for traffic between nodes.
 const PORT: u16 = 7000;
 /// The shards of an absent disk are rebuilt on other disks after this time.
-const ABSENCE_MAX: Duration = Duration::from_secs(4);
+pub(super) const ABSENCE_MAX: Duration = Duration::from_secs(4);
 /// Interval between scrubs of the metadata log. It is no longer than the interval between disk checks.
 const LOG_REREAD_PERIOD: Duration = Duration::from_secs(1);
 /// The deadline of a call to a disk.
@@ -81,6 +81,10 @@ pub(super) struct Machine {
     pub(super) node_role: OnceLock<cluster::Role>,
     /// The entries that one call of a scan reads, in runs that set a number.
     pub(super) scan_entries_max: OnceLock<usize>,
+    /// The quarantine, in runs that need a longer one.
+    pub(super) quarantine: OnceLock<Duration>,
+    /// Whether the machine starts with its profile, which pins the code.
+    pins_code: AtomicBool,
     /// Whether the next start begins with a take-over.
     takes_over: AtomicBool,
     /// The rate limit of repair, in runs that set one.
@@ -134,6 +138,8 @@ impl Machine {
             node_role: OnceLock::new(),
             repair_rate: OnceLock::new(),
             scan_entries_max: OnceLock::new(),
+            quarantine: OnceLock::new(),
+            pins_code: AtomicBool::new(true),
             takes_over: AtomicBool::new(false),
             applied_max: AtomicU64::new(0),
             clock: Arc::new(SimClock::new(number as u64)),
@@ -159,6 +165,11 @@ impl Machine {
     /// Makes the machine the only voter at its next start.
     pub(super) fn take_over_at_start(&self) {
         self.takes_over.store(true, Ordering::Relaxed);
+    }
+
+    /// Makes the machine start without a profile, so that the code follows the hardware.
+    pub(super) fn omit_code(&self) {
+        self.pins_code.store(false, Ordering::Relaxed);
     }
 
     /// Returns whether the machine is no storage node.
@@ -379,6 +390,7 @@ impl Machine {
         let mut config =
             StoreConfig { repair_rate: self.repair_rate.get().copied(), ..store_config(self.bundles_alone) };
         config.scan_entries_max = self.scan_entries_max.get().copied().unwrap_or(config.scan_entries_max);
+        config.quarantine = self.quarantine.get().copied().unwrap_or(config.quarantine);
         let (store, maintenance, queues) = match Store::open(env.clone(), cluster.clone(), config).await {
             Ok(opened) => opened,
             Err(error) => return error.into(),
@@ -473,7 +485,7 @@ impl Machine {
         let mut config = ClusterConfig::new((0..self.disk_count).map(disk_path).collect());
         config.extent_size_max = EXTENT_SIZE;
         config.disk_index_bytes = INDEX_SIZE;
-        config.profile = Some(self.profile);
+        config.profile = self.pins_code.load(Ordering::Relaxed).then_some(self.profile);
         config.absence_max = ABSENCE_MAX;
         config.waits_for_disks = true;
         config.propose_deadline = PROPOSE_DEADLINE;

@@ -28,6 +28,7 @@ mod ledger;
 mod linear;
 mod machine;
 mod metadata_faults;
+mod mistakes;
 mod nemesis;
 mod net;
 mod network;
@@ -113,6 +114,8 @@ pub struct Simulation {
     pub tests_risk_order: bool,
     /// Whether a cluster with storage nodes replaces the other workloads.
     pub has_storage_nodes: bool,
+    /// Whether an operator's mistake replaces the other workloads.
+    pub has_mistakes: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -156,6 +159,8 @@ impl Simulation {
                 promise::run(self, &mut sim, &history)
             } else if self.has_storage_nodes {
                 storage_nodes::run(self, &mut sim, &history)
+            } else if self.has_mistakes {
+                mistakes::run(self, &mut sim, &history)
             } else if self.tests_risk_order {
                 risk_order::run(self, &mut sim, &history)
             } else {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Env;
+use env::{Bug, Env};
 use jobs::JobHandle;
 use meta::record::DiskPool;
 use meta::{Consensus, View};
@@ -264,7 +264,7 @@ impl Controller {
         let (mut obstacle, mut lost) = (None, BTreeSet::new());
         for ((node, disk, is_drain), disks) in units {
             let Some(lacking) = self.room.lacking(&(&lost | &disks), is_drain).await else { break };
-            if 0 < lacking {
+            if 0 < lacking && !Bug::RebuildIgnoresSpace.is_injected() {
                 let unit = disk.map_or_else(|| format!("node {}", node.0), |disk| format!("disk {disk}"));
                 let lacking = env::size_text(lacking);
                 let drain = if is_drain { "" } else { ", or drain it to use the last 5% of their space" };

@@ -255,11 +255,29 @@ pub enum Bug {
     UnheardNodeCounted,
     /// Injected bug: the fault tolerance assumes that every disk of a node holds a metadata mirror.
     MirrorsIgnored,
+    /// Injected bug: the gate permits deletions during a doubt.
+    GateIgnoresDoubts,
+    /// Injected bug: orphaned shards are deleted without a quarantine.
+    OrphansUnspared,
+    /// Injected bug: the markers of another store do not prevent deletions at a tier.
+    TierMarkersIgnored,
+    /// Injected bug: a voter that lacks a disk starts without the responses of all other voters.
+    VoterGivesUp,
+    /// Injected bug: a voter with all its witnesses asks no other voter, although a disk of its roster is missing.
+    RosterGapsIgnored,
+    /// Injected bug: a pinned erasure code follows the hardware.
+    PinnedCodeFollows,
+    /// Injected bug: the erasure code falls to 1+1 without a command while a disk or a node is missing.
+    OutageNarrowsCode,
+    /// Injected bug: disks are declared lost although their shards do not fit on the others.
+    RebuildIgnoresSpace,
+    /// Injected bug: a metadata node keeps no additional space free for its handoff shards.
+    StandInFillsUp,
 }
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 124] = [
+    pub const ALL: [Self; 133] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -384,6 +402,15 @@ impl Bug {
         Self::MissingShardsIgnored,
         Self::UnheardNodeCounted,
         Self::MirrorsIgnored,
+        Self::GateIgnoresDoubts,
+        Self::OrphansUnspared,
+        Self::TierMarkersIgnored,
+        Self::VoterGivesUp,
+        Self::RosterGapsIgnored,
+        Self::PinnedCodeFollows,
+        Self::OutageNarrowsCode,
+        Self::RebuildIgnoresSpace,
+        Self::StandInFillsUp,
     ];
 
     /// Returns whether this bug has been injected with [`Bug::inject`].

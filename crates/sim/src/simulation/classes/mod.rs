@@ -7,10 +7,10 @@
 mod archivist;
 mod changes;
 mod ending;
-mod operator;
+pub(super) mod operator;
 mod scenarios;
 pub(super) mod shards;
-mod watch;
+pub(super) mod watch;
 
 pub(super) use ending::is_finished;
 

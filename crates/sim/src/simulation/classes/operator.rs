@@ -14,7 +14,7 @@ use crate::simulation::client::sleep;
 /// The class that the operator defines on disks, besides `STANDARD`.
 pub(super) const WARM: StorageClass = StorageClass::StandardIa;
 /// The class that the operator defines as a tier.
-pub(super) const COLD: StorageClass = StorageClass::GlacierIr;
+pub(in crate::simulation) const COLD: StorageClass = StorageClass::GlacierIr;
 
 /// The kinds with which the operator labels disks. Most disks get the first one.
 const KINDS: [&str; 3] = [SSD, SSD, HDD];
@@ -24,7 +24,7 @@ pub(in crate::simulation) fn any_class(rng: &Rng) -> Option<String> {
     rng.pick(&[None, Some(WARM), Some(COLD)]).map(|class| class.name().to_owned())
 }
 
-pub(super) fn tier_request() -> TierRequest {
+pub(in crate::simulation) fn tier_request() -> TierRequest {
     let [url, access_key, secret_key] = ["https://tier.example.com/cold", "access", "secret"].map(str::to_owned);
     TierRequest { url, region: None, access_key, secret_key }
 }

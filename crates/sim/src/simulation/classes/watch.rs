@@ -76,7 +76,7 @@ fn require(holds: bool, violation: impl FnOnce() -> String) -> Result<(), Stop> 
 }
 
 /// Returns the layouts that have objects at the tier. The layout's id is the last folder in an object's name.
-pub(super) fn layouts_at(tier: &MemoryTier) -> BTreeSet<WriteId> {
+pub(in crate::simulation) fn layouts_at(tier: &MemoryTier) -> BTreeSet<WriteId> {
     let layout = |url: &String| u128::from_str_radix(url.rsplit('/').nth(1)?, 16).ok().map(WriteId);
     tier.objects().keys().filter_map(layout).collect()
 }

@@ -144,7 +144,7 @@ impl fmt::Display for Failure {
 }
 
 /// Cuts the power of a machine.
-pub(super) fn stop(sim: &mut turmoil::Sim<'_>, machine: &Machine) {
+pub(in crate::simulation) fn stop(sim: &mut turmoil::Sim<'_>, machine: &Machine) {
     sim.crash(machine.name.as_str());
     machine.lose_process(false);
 }

@@ -4,9 +4,9 @@
 //! that knows the true contents of all disks picks the worst of these failures. In the last round, or as soon as the
 //! oracle expects a loss, the failure really happens. Every acknowledged object must then be readable.
 
-mod faults;
+pub(super) mod faults;
 mod holdings;
-mod runner;
+pub(super) mod runner;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ const SHAPES_OF_STORAGE: [(usize, usize, (u8, u8)); 5] =
 /// The sizes of the objects of one round. The first is stored in the metadata.
 const SIZES: [usize; 6] = [100, 17_000, 17_000, 17_000, 20_000, 70_000];
 /// The time within which a promised request must succeed, and within which a new cluster must settle.
-const DEADLINE: Duration = Duration::from_secs(60);
+pub(super) const DEADLINE: Duration = Duration::from_secs(60);
 
 type Machines = Arc<Vec<Arc<Machine>>>;
 
@@ -90,6 +90,17 @@ struct Promise {
     allowed: Vec<Vec<Failure>>,
     /// Whether writes must succeed too.
     covers_writes: bool,
+}
+
+/// The worst of the failures after which the health status promises reads.
+#[derive(Debug)]
+pub(super) struct ToleratedLoss {
+    /// The health status.
+    pub(super) words: String,
+    /// The largest number of simultaneous failures that it allows.
+    pub(super) count: usize,
+    /// The fewest spare shards or voters that they leave. It is negative if the promise is broken.
+    pub(super) margin: i64,
 }
 
 pub(super) fn run(
@@ -173,7 +184,7 @@ fn serving(machines: &[Arc<Machine>]) -> Machines {
 }
 
 /// Returns whether the node on `machine` is running and misses nothing.
-fn is_complete(machine: &Machine) -> bool {
+pub(super) fn is_complete(machine: &Machine) -> bool {
     let misses_nothing = |node: Node| !machine.stores_metadata() || node.cluster.health_status().missing.is_empty();
     machine.is_mirrored() && machine.node().is_some_and(misses_nothing)
 }
@@ -324,6 +335,16 @@ async fn ask(machine: Arc<Machine>, holdings: Arc<Holdings>, question: Question)
     Some(Promise { words: "an approval of safe-to-stop".to_owned(), allowed, covers_writes: true })
 }
 
+/// Compares the health status of the first of `machines` with the disks of all, and destroys nothing. Returns `None` if
+/// a machine does not respond or nothing is promised.
+pub(super) async fn worst_tolerated_loss(machines: Vec<Arc<Machine>>) -> Option<ToleratedLoss> {
+    let asked = machines.first()?.clone();
+    let holdings = Arc::new(Holdings::read(asked.clone(), machines).await?);
+    let Promise { words, allowed, .. } = ask(asked, holdings.clone(), Question::Reads).await?;
+    let margin = allowed.iter().map(|failures| holdings.margin(failures)).min()?;
+    Some(ToleratedLoss { words, count: allowed.iter().map(Vec::len).max()?, margin })
+}
+
 /// Returns all ways to choose `count` of `failures`, or all of them if there are fewer.
 fn choices(failures: &[Failure], count: usize) -> Vec<Vec<Failure>> {
     match failures {
@@ -336,7 +357,8 @@ fn choices(failures: &[Failure], count: usize) -> Vec<Vec<Failure>> {
     }
 }
 
-async fn put(machine: &Machine, key: &str, body: &Bytes) -> bool {
+/// Stores an object, and returns whether `machine` has acknowledged it.
+pub(super) async fn put(machine: &Machine, key: &str, body: &Bytes) -> bool {
     let (key, body) = (key.to_owned(), Box::new(body.clone()));
     let put = async move |node: Node| {
         let bucket = node.store.buckets().find(BUCKET).await?;
@@ -353,7 +375,11 @@ async fn has_object(machine: &Machine, key: &str, body: &Bytes) -> bool {
 
 /// Reads each of `objects` through some machine, and writes a new one if `covers_writes` is set. Returns the request
 /// that has not succeeded in time.
-async fn serve_all(machines: Machines, objects: BTreeMap<String, Bytes>, covers_writes: bool) -> Result<(), String> {
+pub(super) async fn serve_all(
+    machines: Machines,
+    objects: BTreeMap<String, Bytes>,
+    covers_writes: bool,
+) -> Result<(), String> {
     let new = ("last".to_owned(), Bytes::from(vec![1; 20_000]));
     let reads = objects.into_iter().map(|object| (object, false));
     let mut position = 0;

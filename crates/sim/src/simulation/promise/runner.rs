@@ -14,11 +14,11 @@ use crate::simulation::machine::Machine;
 use crate::simulation::{TIMEOUT, step};
 
 /// The handle of the host.
-pub(super) struct Runner(mpsc::Sender<LocalBoxFuture<'static, ()>>);
+pub(in crate::simulation) struct Runner(mpsc::Sender<LocalBoxFuture<'static, ()>>);
 
 impl Runner {
     /// Adds the host to `sim`.
-    pub(super) fn start(sim: &mut turmoil::Sim<'_>) -> Self {
+    pub(in crate::simulation) fn start(sim: &mut turmoil::Sim<'_>) -> Self {
         let (sender, receiver) = mpsc::channel::<LocalBoxFuture<'static, ()>>(1);
         let receiver = Cell::new(Some(receiver));
         sim.host("runner", move || {
@@ -34,7 +34,7 @@ impl Runner {
     }
 
     /// Advances the simulation until `work` has finished, and returns its result.
-    pub(super) fn run<T: 'static>(
+    pub(in crate::simulation) fn run<T: 'static>(
         &self,
         sim: &mut turmoil::Sim<'_>,
         machines: &[Arc<Machine>],

@@ -71,7 +71,11 @@ impl World<'_, '_> {
     }
 }
 
-fn copy_tree((from, source): (&SimFiles, &Path), (to, target): (&SimFiles, &Path)) -> io::Result<()> {
+/// Copies the directory `source` with everything below it. Nothing is synced.
+pub(in crate::simulation) fn copy_tree(
+    (from, source): (&SimFiles, &Path),
+    (to, target): (&SimFiles, &Path),
+) -> io::Result<()> {
     to.create_directories(target)?;
     for name in from.list(source)? {
         let (source, target) = (source.join(&name), target.join(&name));

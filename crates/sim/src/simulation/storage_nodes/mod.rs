@@ -2,10 +2,10 @@
 //!
 //! Clients and the operator use only the metadata nodes. The nemesis harms all machines.
 
-mod lost_metadata;
+pub(super) mod lost_metadata;
 mod ordeals;
 mod settling;
-mod world;
+pub(super) mod world;
 
 use std::sync::Arc;
 

@@ -29,17 +29,21 @@ pub(super) const OBJECT_COUNT: usize = 40;
 pub(super) const OBJECT_SIZE: usize = 20_000;
 
 /// A cluster with storage nodes.
-pub(super) struct World<'a, 'b> {
-    pub(super) sim: &'a mut turmoil::Sim<'b>,
+pub(in crate::simulation) struct World<'a, 'b> {
+    pub(in crate::simulation) sim: &'a mut turmoil::Sim<'b>,
     history: Arc<Mutex<History>>,
     /// The metadata nodes, followed by the storage nodes.
-    pub(super) all: Arc<Vec<Arc<Machine>>>,
+    pub(in crate::simulation) all: Arc<Vec<Arc<Machine>>>,
     pub(super) metadata: Arc<Vec<Arc<Machine>>>,
     client_count: usize,
 }
 
 impl<'a, 'b> World<'a, 'b> {
-    pub(super) fn new(sim: &'a mut turmoil::Sim<'b>, history: Arc<Mutex<History>>, machines: &[Arc<Machine>]) -> Self {
+    pub(in crate::simulation) fn new(
+        sim: &'a mut turmoil::Sim<'b>,
+        history: Arc<Mutex<History>>,
+        machines: &[Arc<Machine>],
+    ) -> Self {
         let metadata = Arc::new(Vec::from_iter(machines.iter().filter(|machine| machine.stores_metadata()).cloned()));
         let mut world = Self { sim, history, all: Arc::default(), metadata, client_count: 0 };
         world.add(machines);
@@ -47,7 +51,7 @@ impl<'a, 'b> World<'a, 'b> {
     }
 
     /// Switches `machines` on. They wait until the operator admits them.
-    pub(super) fn add(&mut self, machines: &[Arc<Machine>]) {
+    pub(in crate::simulation) fn add(&mut self, machines: &[Arc<Machine>]) {
         for machine in machines {
             let serving = machine.clone();
             self.sim.host(machine.name.as_str(), move || serving.clone().serve());
@@ -73,7 +77,7 @@ impl<'a, 'b> World<'a, 'b> {
         run_steps(self.sim, &self.all, 2 * CONVALESCENCE, |_| ())
     }
 
-    pub(super) fn pass(&mut self, span: Duration) -> Result<(), Violation> {
+    pub(in crate::simulation) fn pass(&mut self, span: Duration) -> Result<(), Violation> {
         let until = self.sim.elapsed() + span;
         while self.sim.elapsed() < until {
             step(self.sim, &self.all)?;
@@ -81,7 +85,7 @@ impl<'a, 'b> World<'a, 'b> {
         Ok(())
     }
 
-    pub(super) fn wait_until(&mut self, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
+    pub(in crate::simulation) fn wait_until(&mut self, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
         let until = self.sim.elapsed() + TIMEOUT;
         while !holds() {
             if until < self.sim.elapsed() {
@@ -97,7 +101,7 @@ impl<'a, 'b> World<'a, 'b> {
     }
 
     /// Waits until all slots are on `machines`, and each has found all its shards.
-    pub(super) fn wait_until_whole(&mut self, machines: &[Arc<Machine>]) -> Result<(), Violation> {
+    pub(in crate::simulation) fn wait_until_whole(&mut self, machines: &[Arc<Machine>]) -> Result<(), Violation> {
         let since = self.sim.elapsed();
         let is_placed = |machine: &Machine| {
             let Some(topology) = machine.node().map(|node| node.cluster.topology()) else { return false };
@@ -109,14 +113,14 @@ impl<'a, 'b> World<'a, 'b> {
         self.wait_until("no shard is missing", || machines.iter().all(|it| it.has_shards_since(since) && is_placed(it)))
     }
 
-    pub(super) fn stop(&mut self, machines: &[Arc<Machine>]) {
+    pub(in crate::simulation) fn stop(&mut self, machines: &[Arc<Machine>]) {
         for machine in machines {
             self.sim.crash(machine.name.as_str());
             machine.lose_process(true);
         }
     }
 
-    pub(super) fn start(&mut self, machines: &[Arc<Machine>]) {
+    pub(in crate::simulation) fn start(&mut self, machines: &[Arc<Machine>]) {
         machines.iter().for_each(|machine| self.sim.bounce(machine.name.as_str()));
     }
 

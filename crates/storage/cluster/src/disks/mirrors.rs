@@ -189,7 +189,8 @@ impl Monitor {
                 _ => 0,
             };
             // A stand-in keeps more free than its shards and the metadata take.
-            let stand_in = self.usages.get(id).filter(|_| topology.is_stand_in(*id));
+            let stand_in =
+                self.usages.get(id).filter(|_| topology.is_stand_in(*id) && !Bug::StandInFillsUp.is_injected());
             let stand_in_bytes = stand_in.map_or(0, |usage| usage.extents + stored_bytes);
             disk.keep_free(log_bytes + stand_in_bytes, count * collection_space(stored_bytes));
             is_space_wanted |= 0 < count && self.usages.get(id).is_some_and(|usage| usage.full);

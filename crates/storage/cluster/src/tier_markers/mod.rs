@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use env::Bug;
 use meta::View;
 use serde::{Deserialize, Serialize};
 
@@ -96,7 +97,8 @@ impl TierMarkers {
 
     /// Returns for how many more epochs another store prevents deletions at `url`, if one does.
     pub fn shared_for(&self, url: &str, epoch: u64, quarantine: u64) -> Option<u64> {
-        let shared_in = self.tiers.get(url)?.shared_in.filter(|_| 0 < quarantine)?;
+        let shared_in =
+            self.tiers.get(url)?.shared_in.filter(|_| 0 < quarantine && !Bug::TierMarkersIgnored.is_injected())?;
         Some(shared_in.saturating_add(quarantine).checked_sub(epoch)? + 1)
     }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use env::Bug;
 use placement::DiskId;
 
 use super::count::Testimony;
@@ -36,6 +37,6 @@ impl Gaps {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.disks.is_empty() && !self.is_roster_outdated
+        (self.disks.is_empty() && !self.is_roster_outdated) || Bug::RosterGapsIgnored.is_injected()
     }
 }

@@ -289,7 +289,7 @@ impl Startup<'_> {
             return Ok(None);
         }
         let Poll { floor, silent } = voters::ask(self.links, *node, own).await;
-        if !silent.is_empty() {
+        if !silent.is_empty() && !Bug::VoterGivesUp.is_injected() {
             if self.silent.replace(silent.clone()).as_ref() != Some(&silent) {
                 match silent == [node.0] {
                     true => tracing::warn!("this node may have become the only voter, so only its disks end the wait"),

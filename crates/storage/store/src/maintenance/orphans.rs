@@ -242,6 +242,7 @@ fn examine(
     disk: DiskId,
     page: &[InventoryEntry],
 ) -> Findings {
+    let quarantine = if Bug::OrphansUnspared.is_injected() { 0 } else { quarantine };
     let mut findings = Findings::default();
     for shards in page.chunk_by(|left, right| left.identity.write_id == right.identity.write_id) {
         let last = &shards[shards.len() - 1];
