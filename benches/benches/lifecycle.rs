@@ -1,7 +1,7 @@
 //! Measures the overhead of lifecycle rules on object puts: time in `apply`, and bytes of edits.
 //!
 //! Run with `cargo bench --bench lifecycle`. The edits of each case are printed first, because they determine the
-//! metadata write volume. `docs/internals/benchmarks.md` has the results.
+//! metadata write volume.
 
 #![expect(clippy::unwrap_used, reason = "a benchmark that cannot run has nothing to say")]
 

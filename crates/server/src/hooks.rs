@@ -36,5 +36,6 @@ pub(crate) fn signing_keys(pair: KeyPair) -> Keys {
 
 fn parse_retention(rules: &str) -> Option<Retention> {
     let schedule = Schedule::parse(rules).ok().filter(|schedule| !schedule.locks())?;
-    Some(Box::new(move |taken| schedule.keeps_points(taken)))
+    // A repository has no confirmed time.
+    Some(Box::new(move |taken| schedule.keeps(taken, env::UnixMillis(0))))
 }

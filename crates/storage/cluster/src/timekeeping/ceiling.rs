@@ -36,8 +36,8 @@ impl Ceiling {
         self.lag_before_boot = None;
     }
 
-    /// Adds the uptime that has `elapsed`. A `witness` of the time can double that amount, or cancel it. A witness that
-    /// is far behind is ignored, because the ceiling then dates the objects.
+    /// Adds the uptime that has `elapsed`. A `witness` of the time can double that amount, or cancel it. For a witness
+    /// that is far behind, see [`Ceiling::slow_down`].
     pub(super) fn advance(&mut self, elapsed: u64, witness: Option<u64>) {
         self.time = self.time.saturating_add(elapsed);
         let Some(witness) = witness else { return };
@@ -49,6 +49,14 @@ impl Ceiling {
         let step = elapsed.min(STEP_MAX);
         let rise = if Bug::ConfirmedTimeLeaps.is_injected() { u64::MAX } else { step };
         self.time = witness.clamp(self.time - step, self.time.saturating_add(rise));
+    }
+
+    /// Takes `half` of the last uptime back if `clock` is far behind. The ceiling then dates the objects, so it must not
+    /// stand still, but it may be the one that is wrong.
+    pub(super) fn slow_down(&mut self, half: u64, clock: u64) {
+        if self.is_far_ahead_of(clock) {
+            self.time -= half.min(STEP_MAX / 2);
+        }
     }
 
     /// Returns the time at which a period starts while the clocks show `clock`.

@@ -10,8 +10,9 @@
 //!    one that two clocks show.
 //! 5. The first witness after a boot adds the downtime, if that is at most a week and rule 6 has dated no object since.
 //!    A lag from before the boot stays.
-//! 6. `date` is never more than a minute before the ceiling, so a slow clock starts no period early. The confirmed time
-//!    of another node raises the ceiling. Only an operator's confirmation lowers it, on all nodes.
+//! 6. `date` is never more than a minute before the ceiling, which rises half as fast while the clocks are further
+//!    behind. The confirmed time of another node raises the ceiling. The `date` of most voters lowers it, and so does an
+//!    operator's confirmation, on all nodes.
 //! 7. Without a `clock` file, the ceiling begins at the earlier of the local clock and the log's. A new store therefore
 //!    trusts its clock. A node with other voters does not pass this guess on, and replaces it by their time.
 //! 8. With several voting machines, `confirmed` is also a time that a majority of clocks has reached. `date` is the
@@ -131,6 +132,12 @@ impl Others {
         Some(of_most(self.machines, own, clocks.chain(self.votes.then_some(own)).collect()))
     }
 
+    /// Returns the earliest date that most voting machines have not passed, if there are several. `own` is this one's.
+    fn date_of_most(&self, own: u64) -> u64 {
+        let dates = self.voting.iter().map(|shown| shown.date).chain(self.votes.then_some(own));
+        if 1 < self.machines { of_most(self.machines, own, dates.collect()).1 } else { own }
+    }
+
     /// Returns the latest time that two machines have reached. This one shows `own` at the uptime `boot_millis`.
     fn second_latest(&self, own: u64, boot_millis: u64) -> Option<u64> {
         let clocks = self.all().map(|shown| shown.at(boot_millis));
@@ -143,6 +150,8 @@ impl Others {
 struct Shown {
     node: u64,
     clock: u64,
+    /// The later of that clock and the node's ceiling.
+    date: u64,
     boot_millis: u64,
 }
 
@@ -202,10 +211,13 @@ impl Timekeeper {
 
     /// Records the other machines' clocks, and the latest time that another node has `confirmed`.
     fn hear(&self, others: Others, confirmed: Option<u64>) {
-        self.read();
-        self.change_ceiling(|ceiling| match confirmed {
-            Some(confirmed) => ceiling.adopt(confirmed),
-            None => ceiling.is_guess &= !others.is_alone,
+        let clock = self.read().map_or(0, |reading| reading.clock);
+        self.change_ceiling(|ceiling| {
+            ceiling.lower(others.date_of_most(clock.max(ceiling.time)));
+            match confirmed {
+                Some(confirmed) => ceiling.adopt(confirmed),
+                None => ceiling.is_guess &= !others.is_alone,
+            }
         });
         *self.others.lock() = Some(others);
     }
@@ -217,11 +229,11 @@ impl Timekeeper {
         *self.confirmed_at.lock() = boot_millis;
     }
 
-    /// Returns the ceiling during the minute after a confirmation, in which the other nodes poll this one.
-    fn confirmation(&self) -> Option<u64> {
-        let confirmed_at = (*self.confirmed_at.lock())?;
+    /// Returns the ceiling, and whether an operator has set it in the last minute, in which the others poll this node.
+    fn ceiling(&self) -> Option<(u64, bool)> {
         let Reading { ceiling, boot_millis, .. } = self.read()?;
-        (boot_millis.saturating_sub(confirmed_at) < ERROR_MILLIS).then_some(ceiling.time)
+        let is_recent = |confirmed_at| boot_millis.saturating_sub(confirmed_at) < ERROR_MILLIS;
+        Some((ceiling.time, self.confirmed_at.lock().is_some_and(is_recent)))
     }
 
     /// Returns to `time`, which an operator has confirmed on another node, if the ceiling is far ahead of it.
@@ -350,6 +362,8 @@ impl Reading {
     fn advance(&mut self, clock: &dyn Clock, others: Option<&Others>) -> bool {
         let boot_millis = millis(clock.boot_time());
         let elapsed = boot_millis.saturating_sub(self.boot_millis);
+        // Halving `elapsed` would give 0 for frequent readings.
+        let half = (boot_millis / 2).saturating_sub(self.boot_millis / 2);
         let kernel_time = clock.kernel_time().map(|time| time.0);
         (self.boot_millis, self.clock) = (boot_millis, kernel_time.unwrap_or_else(|| clock.now().0));
         let witness = match others
@@ -364,6 +378,7 @@ impl Reading {
             }
         };
         self.ceiling.advance(elapsed, witness);
+        self.ceiling.slow_down(half, witness.unwrap_or(self.clock));
         self.confirmed = self.clock.min(self.ceiling.time);
         kernel_time.is_some()
     }

@@ -30,8 +30,8 @@ const REMINDER: Duration = Duration::from_secs(24 * 3600);
 /// a leader for a second or two, and the node's entries carry the correct time anyway.
 const HANDOVER_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The response to a clock query: the node's clock and its machine's boot ID. Its confirmed time and the time of a
-/// recent confirmation by an operator follow, each 0 if there is none. An earlier release omits both.
+/// The response to a clock query: the node's clock and its machine's boot ID. From release 0.9 on, its confirmed
+/// time or 0 follows, then its ceiling, and whether an operator has just set that.
 #[derive(Serialize, Deserialize)]
 struct ClockRead {
     clock: u64,
@@ -55,8 +55,8 @@ impl Handler for ClockHandler {
     fn handle(&self, _from: NodeId, _call: Call) -> HandlerFuture<'_> {
         let read = ClockRead { clock: self.clock.now().0, boot: self.boot };
         let confirmed = if self.consensus.timekeeper().is_credible() { self.consensus.times().confirmed.0 } else { 0 };
-        let confirmation = self.consensus.timekeeper().confirmation().unwrap_or(0);
-        Box::pin(async move { Some(Response::new(&(read, confirmed, confirmation))) })
+        let ceiling = self.consensus.timekeeper().ceiling().unwrap_or_default();
+        Box::pin(async move { Some(Response::new(&(read, confirmed, ceiling))) })
     }
 }
 
@@ -115,7 +115,7 @@ impl ClockReader {
         let (mut votes, mut silent) = (voters.contains(&self.node.0), 0);
         let (mut voting, mut following) = (Vec::new(), Vec::new());
         let confirmed = responses.iter().filter_map(|(_, response)| Some(response.as_ref()?.2)).max();
-        let confirmation = responses.iter().filter_map(|(_, response)| Some(response.as_ref()?.3)).max();
+        let confirmation = responses.iter().filter_map(|(_, response)| response.as_ref()?.3).max();
         let mut machines = BTreeSet::from([self.boot]);
         for (other, response) in responses {
             let is_voter = voters.contains(&other);
@@ -131,18 +131,18 @@ impl ClockReader {
         let machines = usize::from(votes) + voting.len() + silent;
         let others = Others { is_alone, machines, votes, voting, following };
         self.consensus.timekeeper().hear(others, confirmed.filter(|time| *time != 0));
-        if let Some(time) = confirmation.filter(|time| *time != 0) {
+        if let Some(time) = confirmation {
             self.consensus.timekeeper().follow(time);
         }
     }
 
-    /// Returns the boot ID of `node`, its clock, and the two times that follow a [`ClockRead`].
-    async fn read_clock(&self, node: u64) -> Option<(Option<u128>, Shown, u64, u64)> {
+    /// Returns the boot ID of `node`, its clock, its confirmed time, and a ceiling that an operator has just set.
+    async fn read_clock(&self, node: u64) -> Option<(Option<u128>, Shown, u64, Option<u64>)> {
         let response = self.peers.call(NodeId(node), Call::new(Method::ReadClock, &(), DEADLINE)).await.ok()?;
         let (ClockRead { clock, boot }, rest) = postcard::take_from_bytes(&response.head).ok()?;
-        let shown = Shown { node, clock, boot_millis: millis(self.env.clock.boot_time()) };
-        let (confirmed, confirmation) = postcard::from_bytes::<(u64, u64)>(rest).unwrap_or_default();
-        Some((boot, shown, confirmed, confirmation))
+        let (confirmed, ceiling, is_set) = postcard::from_bytes::<(u64, u64, bool)>(rest).unwrap_or_default();
+        let shown = Shown { node, clock, date: ceiling.max(clock), boot_millis: millis(self.env.clock.boot_time()) };
+        Some((boot, shown, confirmed, is_set.then_some(ceiling)))
     }
 
     /// Updates the clock metrics. Warns about a wrong or unconfirmed clock, immediately and then daily.
@@ -211,7 +211,7 @@ mod tests {
         let mut samples = golden::Samples::new("call-clock");
         let read = ClockRead { clock: 1_700_000_000_000, boot: Some(1 << 100) };
         samples.add_postcard(2, "answer", &read);
-        samples.add_postcard(9, "answer-with-confirmed-time", &(read, 1_600_000_000_000_u64, 0_u64));
+        samples.add_postcard(9, "answer-with-confirmed-time", &(read, 1_600_000_000_000_u64, (5_u64, true)));
         samples.check();
     }
 }

@@ -152,11 +152,11 @@ fn later_on(machine: Machine) -> Timekeeper {
 }
 
 #[test]
-fn a_slow_time_service_dates_nothing_early_and_leaves_no_lag() {
+fn a_slow_time_service_only_slows_the_dates_and_leaves_no_lag() {
     let timekeeper = later_on(synchronized(START - 400 * DAY, 1, HOUR));
     let times = timekeeper.times(true);
     timekeeper.note_dated(times);
-    assert_eq!(times.date.0, START + HOUR);
+    assert_eq!(times.date.0, START + HOUR - MINUTE / 2);
     assert_eq!(times.nearest(UnixMillis(START)).0, START - 400 * DAY, "signatures follow the clock");
     assert_eq!(started(timekeeper.read(), None, synchronized(START + DAY, 1, DAY)).confirmed, START + DAY);
 }
@@ -187,9 +187,10 @@ fn a_confirmation_lowers_the_ceilings_of_a_store_that_was_created_with_a_fast_cl
     let now = START - 40 * DAY;
     let [asked, other] = [(); 2].map(|()| later_on(machine(now, 1, 0)));
     assert!(asked.times(true).agree_with(UnixMillis(now)));
-    assert_eq!((asked.times(true).date.0, asked.confirmation()), (START, None));
+    assert_eq!((asked.times(true).date.0, asked.ceiling()), (START, Some((START, false))));
     asked.confirm(UnixMillis(now));
-    other.follow(asked.confirmation().unwrap());
+    assert_eq!(asked.ceiling(), Some((now, true)));
+    other.follow(now);
     assert_eq!([asked.times(true), other.times(true)], [times(now, now); 2]);
 }
 
@@ -226,7 +227,7 @@ fn ahead() -> Timekeeper {
 }
 
 fn shown(clocks: &[u64]) -> Vec<Shown> {
-    (2..).zip(clocks).map(|(node, &clock)| Shown { node, clock, boot_millis: 0 }).collect()
+    (2..).zip(clocks).map(|(node, &clock)| Shown { node, clock, date: clock.max(START), boot_millis: 0 }).collect()
 }
 
 fn times(confirmed: u64, date: u64) -> Times {
@@ -259,6 +260,31 @@ fn a_step_of_all_clocks_moves_the_date_and_waits_for_a_confirmation() {
     assert!(times.agree_with(UnixMillis(now)) && !self::times(0, now).agree_with(UnixMillis(now)));
     timekeeper.confirm(UnixMillis(now));
     assert_eq!(timekeeper.times(false).confirmed.0, now);
+}
+
+#[test]
+fn a_ceiling_that_is_ahead_returns_to_the_clock_without_an_operator() {
+    for mut machine in [machine(START - HOUR, 1, 0), synchronized(START - HOUR, 1, 0)] {
+        let mut reading = started(None, None, synchronized(START, 1, 0));
+        for step in (0..2 * HOUR / 1000).flat_map(|_| [1, 999]) {
+            (machine.clock, machine.boot_millis) = (machine.clock + step, machine.boot_millis + step);
+            let before = reading.ceiling.time;
+            reading.advance(&machine, None);
+            assert!(before <= reading.ceiling.time);
+        }
+        assert_eq!(reading.date(), machine.clock);
+    }
+}
+
+#[test]
+fn the_dates_of_most_voters_lower_one_ceiling_that_is_ahead() {
+    let timekeeper = Timekeeper::new(Arc::new(machine(START, 1, 0)));
+    timekeeper.begin(Some(started(None, None, machine(START + DAY, 1, 0))), None);
+    let one_silent = Others { voting: shown(&[START]), ..two_others(START) };
+    for (others, date) in [(one_silent, START + DAY), (two_others(START), START)] {
+        timekeeper.hear(others, Some(START));
+        assert_eq!(timekeeper.times(false).date.0, date);
+    }
 }
 
 #[test]
@@ -339,7 +365,8 @@ struct History {
     reading: Reading,
     /// How long the process has seen a time service that was ahead.
     ahead: u64,
-    /// How long the machine was off.
+    /// How long it has seen a clock that was behind, and how long the machine was off.
+    behind: u64,
     downtime: u64,
 }
 
@@ -347,7 +374,7 @@ impl History {
     fn new(seed: u64) -> Self {
         let machine = machine(START, 1, 0);
         let (rng, reading) = (SeededEntropy::new(seed), started(None, None, machine));
-        Self { rng, now: START, machine, reading, ahead: 0, downtime: 0 }
+        Self { rng, now: START, machine, reading, ahead: 0, behind: 0, downtime: 0 }
     }
 
     fn roll(&self, bound: u64) -> u64 {
@@ -365,7 +392,9 @@ impl History {
         self.reading = self.reading.resumed(&self.machine);
         let seen = u64::from(self.machine.is_synchronised) * span.min(MINUTE);
         self.ahead += u64::from(self.now < self.machine.clock) * seen;
-        assert!(self.now <= self.reading.date() + self.downtime + ERROR_MILLIS, "an object would be dated early");
+        self.behind += u64::from(self.machine.clock < self.now) * span.min(MINUTE);
+        let allowed = self.downtime + self.behind / 2 + 2 * ERROR_MILLIS;
+        assert!(self.now <= self.reading.date() + allowed, "an object would be dated early");
         assert!(self.reading.confirmed <= self.now + self.ahead, "{} ms too early", self.reading.confirmed - self.now);
     }
 
@@ -412,7 +441,7 @@ fn nothing_ends_earlier_than_by_the_time_for_which_a_time_service_was_ahead_and_
         (0..60).for_each(|_| history.step());
         (history.machine.clock, history.machine.is_synchronised) = (history.now, true);
         let lag = history.now.saturating_sub(history.reading.ceiling.time);
-        assert!(lag <= history.downtime, "seed {seed}: only downtime causes a lag");
+        assert!(lag <= history.downtime + history.behind, "seed {seed}: only downtime and a slow clock cause a lag");
         history.run(lag / MINUTE + 1);
         assert_eq!(history.reading.confirmed, history.now, "seed {seed}");
     }

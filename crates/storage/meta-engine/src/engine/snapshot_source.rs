@@ -250,7 +250,9 @@ impl SnapshotSource {
     /// [`Error::SnapshotGone`], [`meta::Error::Overloaded`], or [`Error::Trees`] if the request is malformed.
     pub(super) fn serve(&self, request: &PageRequest) -> Result<Bytes> {
         let base = self.lease(request.number)?;
-        Ok(prolly::sync::respond(&without_secrets(&base)?.1, &request.wants, RESPONSE_BYTES_MAX)?.into())
+        // A corrupt page on the path to the secrets must not keep the others from being served.
+        let pages = without_secrets(&base).map_or_else(|_| Unstored::new(base.ground().packs.clone()), |it| it.1);
+        Ok(prolly::sync::respond(&pages, &request.wants, RESPONSE_BYTES_MAX)?.into())
     }
 
     /// Returns the snapshot with this number, and takes or renews its lease.

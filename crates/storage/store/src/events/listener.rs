@@ -65,7 +65,7 @@ impl Events<'_> {
             let renewed = query::queue_head(view, &Queue::Listeners(bucket))?.and_then(|head| head.renewed);
             Ok(renewed.filter(|_| query::listened_kinds(view, bucket).is_ok_and(|listened| kinds & !listened == 0)))
         };
-        let (renewed, now) = (self.store.metadata().query(read).await?, self.store.cluster().clock().now());
+        let (renewed, now) = (self.store.metadata().query(read).await?, self.store.cluster().date());
         let period = self.listener_retention_millis() / RENEWAL_COUNT;
         if renewed.is_none_or(|renewed| period < now.0.abs_diff(renewed.millis().0)) {
             self.propose(QueueCommand::Listen { bucket, kinds }).await?;

@@ -126,7 +126,7 @@ impl Events<'_> {
         let (metadata, queue) = (self.store.metadata(), Queue::Feed(bucket.id));
         let reading = metadata.read_since(bucket.found_at).await?;
         let head = metadata.query_small(reading, move |view| query::queue_head(view, &queue)).await?;
-        let (renewed, now) = (head.and_then(|head| head.renewed), self.store.cluster().clock().now());
+        let (renewed, now) = (head.and_then(|head| head.renewed), self.store.cluster().date());
         if renewed.is_none_or(|renewed| self.day_millis() / RENEWALS_A_DAY < now.0.abs_diff(renewed.millis().0)) {
             self.propose(QueueCommand::OpenFeed(bucket.id)).await?;
         }

@@ -39,7 +39,7 @@ impl Maintenance {
     /// `Unavailable` when the metadata cannot be read.
     pub async fn backup_ages(&self) -> Result<BackupAges> {
         let store = &self.shared.store;
-        let (reading, now) = (store.metadata().read().await?, store.cluster().clock().now());
+        let (reading, now) = (store.metadata().read().await?, store.cluster().date());
         let found_at = reading.index;
         let read = move |view: &dyn View| {
             let (mut ages, mut after) = (BackupAges::default(), Some(String::new()));

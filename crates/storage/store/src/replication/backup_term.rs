@@ -32,7 +32,7 @@ impl Records<'_> {
         if snapshot.expires != Some(UnixMillis(taken + UNCONFIRMED_MILLIS)) {
             return Ok(());
         }
-        let left = (taken + BACKUP_PIN_MILLIS + TOLERANCE_MILLIS).saturating_sub(self.store.cluster().clock().now().0);
+        let left = (taken + BACKUP_PIN_MILLIS + TOLERANCE_MILLIS).saturating_sub(self.store.cluster().date().0);
         match self.store.snapshots().set_term(&snapshot.bucket, SnapshotTerm::Expiry(Some(left))).await {
             Err(Error::NoSuchBucket) => Ok(()),
             confirmed => confirmed,

@@ -1,7 +1,8 @@
 //! [`Schedule`]: when the snapshots of a bucket are taken, and which of them are retained.
 //!
-//! A retention rule counts the periods that have a snapshot, so an idle bucket loses none. Snapshots with a date after
-//! the confirmed time are counted separately, so a clock that jumps ahead evicts no earlier one.
+//! A retention rule counts the periods that have a snapshot, so an idle bucket loses none. A date counts once it is
+//! confirmed, or the last two snapshots have reached it. Later ones are counted separately, so a clock that jumps ahead
+//! for one snapshot evicts no earlier one.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -147,9 +148,11 @@ impl Schedule {
 
     /// Returns, for each snapshot, whether it is retained. `taken` has their timestamps in order of creation. The last
     /// snapshot is always retained.
-    pub(crate) fn keeps(&self, taken: &[UnixMillis], confirmed: UnixMillis) -> Vec<bool> {
+    pub fn keeps(&self, taken: &[UnixMillis], confirmed: UnixMillis) -> Vec<bool> {
+        let [.., previous, last] = taken else { return vec![true; taken.len()] };
+        let reached = confirmed.0.max(last.0.min(previous.0.saturating_add(MINUTE)));
         let mut kept: Vec<bool> = (1..=taken.len()).map(|count| count == taken.len()).collect();
-        let series: (Vec<usize>, Vec<usize>) = (0..taken.len()).partition(|position| taken[*position] <= confirmed);
+        let series: (Vec<usize>, Vec<usize>) = (0..taken.len()).partition(|position| taken[*position].0 <= reached);
         for (period, count) in &self.rules {
             for positions in [&series.0, &series.1] {
                 let number = |position: &usize| period.number(taken[*position]);
@@ -168,13 +171,6 @@ impl Schedule {
             }
         }
         kept
-    }
-
-    /// Returns which restore points of a backup are retained, like snapshots. A repository has no confirmed time, so a
-    /// date counts as confirmed once the last two points have reached it, with a tolerance of a minute.
-    pub fn keeps_points(&self, taken: &[UnixMillis]) -> Vec<bool> {
-        let [.., previous, last] = taken else { return vec![true; taken.len()] };
-        self.keeps(taken, UnixMillis(last.0.min(previous.0.saturating_add(MINUTE))))
     }
 }
 
@@ -236,23 +232,21 @@ mod tests {
 
     #[test]
     fn a_clock_that_jumps_ahead_and_back_evicts_nothing_and_stops_nothing() {
-        let left = follow("hourly:3", [0, HOUR, 2 * HOUR, 365 * DAY, 730 * DAY, 2 * HOUR + MINUTE, 3 * HOUR], DAY);
-        assert_eq!(
-            left,
-            ["260101t01", "260101t02", "270101t00", "280101t00", "260101t03"].map(|it| format!("20{it}0000z"))
-        );
+        let left = follow("hourly:3", [0, HOUR, 2 * HOUR, 365 * DAY, 2 * HOUR + MINUTE, 3 * HOUR], DAY);
+        assert_eq!(left, ["260101t01", "260101t02", "270101t00", "260101t03"].map(|it| format!("20{it}0000z")));
     }
 
     #[test]
-    fn unconfirmed_snapshots_evict_each_other() {
-        assert_eq!(follow("hourly:2", (0..100).map(|hours| hours * HOUR), 50 * HOUR).len(), 4);
+    fn a_confirmed_time_that_lags_retains_only_one_more_snapshot() {
+        let left = follow("hourly:2", (0..100).map(|hours| hours * HOUR), 50 * HOUR);
+        assert_eq!(left, ["20260105t010000z", "20260105t020000z", "20260105t030000z"]);
     }
 
     #[test]
     fn a_restore_point_with_a_wrong_date_evicts_no_other() {
         let keeps = |days: &[u64]| {
             let taken = Vec::from_iter(days.iter().map(|day| UnixMillis(day * DAY)));
-            Schedule::parse("daily:3").unwrap().keeps_points(&taken)
+            Schedule::parse("daily:3").unwrap().keeps(&taken, UnixMillis(0))
         };
         for days in [&[7, 8, 9, 400][..], &[7, 8, 9, 0], &[7, 8, 9, 400, 9], &[7, 8, 9, 0, 9]] {
             assert_eq!(keeps(days)[..3], [true; 3], "{days:?}");

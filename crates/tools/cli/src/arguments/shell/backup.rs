@@ -150,7 +150,8 @@ pub(crate) struct PruneArguments {
     /// Retention rules for the backups (restore points): hourly:N, daily:N, weekly:N, monthly:N or every:PERIOD:SPAN.
     ///
     /// A rule keeps the first point of each of the last N periods that have a point, in UTC. every:PERIOD:SPAN, such as
-    /// every:6h:7d, does the same with N = SPAN / PERIOD. Points that no rule keeps are deleted.
+    /// every:6h:7d, does the same with N = SPAN / PERIOD. Points that no rule keeps are deleted. The period of
+    /// the newest point counts only after the next run, because its date may come from a wrong clock.
     ///
     /// The rules apply separately to each series: the points that were created with the same bucket names, or with
     /// --all. The newest point and the newest complete point of each series are always kept.
