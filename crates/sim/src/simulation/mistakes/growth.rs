@@ -198,7 +198,9 @@ impl Growth<'_, '_, '_> {
     fn finish_stage(&mut self) -> Result<(), Violation> {
         self.scene.await_answer(&self.machines[0], "the rewrite has finished", is_finished)?;
         self.observe()?;
-        let (machines, loss_count_min) = (self.machines.clone(), usize::from(0 < self.code.parity()));
+        // Two nodes have only one voter.
+        let loss_count_min = usize::from(0 < self.code.parity() && self.machines.len() != 2);
+        let machines = self.machines.clone();
         let outcome = self.scene.play(async move {
             let mut worst = None;
             for _ in 0..LOOKS_MAX {

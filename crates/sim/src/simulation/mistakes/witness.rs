@@ -25,6 +25,8 @@ const HANDOFF_SIZE_MAX: u64 = WITNESS_SIZE / 2 + 6 * MIB;
 const HANDOFF_SIZE_MIN: u64 = WITNESS_SIZE / 4;
 /// The space for shards on each disk of a crowded server, beside its open extent. Its shards take several times this.
 const ROOM: u64 = MIB / 4;
+/// The free space of such a disk while its reserve is measured.
+const FREE_AT_FIRST: u64 = 128 * MIB;
 
 /// The shortage of space during the outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,9 +86,12 @@ pub(super) fn play(scene: &mut Scene<'_, '_>, variant: u64) -> Result<(), Violat
 /// Stores some megabytes, and leaves the disks of `server` too little space for a second copy of them.
 fn crowd(scene: &mut Scene<'_, '_>, server: &Arc<Machine>) -> Result<(), Violation> {
     scene.write(server, 3 * LARGE_SIZE / 4)?;
-    let reserve = scene.request(server, "the reserve is measured", |node| async move {
+    // The reserve for the log shrinks with the file system, until the disk's own reserve exceeds it.
+    server.leave_free(FREE_AT_FIRST);
+    let reserve = scene.await_answer(server, "the reserve has shrunk", |node| async move {
         let disk = node.cluster.topology().local_disks().next().cloned().ok_or("no disk is open".to_owned())?;
-        disk.usage().await.map(|usage| usage.reserve).map_err(|error| error.to_string())
+        let reserve = disk.usage().await.map_err(|error| error.to_string())?.reserve;
+        Ok::<_, String>((reserve < FREE_AT_FIRST).then_some(reserve))
     })?;
     server.leave_free(reserve + ROOM);
     Ok(())
