@@ -51,8 +51,8 @@ impl Ceiling {
         self.time = witness.clamp(self.time - step, self.time.saturating_add(rise));
     }
 
-    /// Takes `half` of the last uptime back if `clock` is far behind. The ceiling then dates the objects, so it must not
-    /// stand still, but it may be the one that is wrong.
+    /// Takes `half` of the last uptime back if `clock` is far behind. The ceiling then dates the objects, so it must
+    /// not stand still, but it may be the one that is wrong.
     pub(super) fn slow_down(&mut self, half: u64, clock: u64) {
         if self.is_far_ahead_of(clock) {
             self.time -= half.min(STEP_MAX / 2);

@@ -11,8 +11,8 @@
 //! 5. The first witness after a boot adds the downtime, if that is at most a week and rule 6 has dated no object since.
 //!    A lag from before the boot stays.
 //! 6. `date` is never more than a minute before the ceiling, which rises half as fast while the clocks are further
-//!    behind. The confirmed time of another node raises the ceiling. The `date` of most voters lowers it, and so does an
-//!    operator's confirmation, on all nodes.
+//!    behind. The confirmed time of another node raises the ceiling. The `date` of most voters lowers it, and so does
+//!    an operator's confirmation, on all nodes.
 //! 7. Without a `clock` file, the ceiling begins at the earlier of the local clock and the log's. A new store therefore
 //!    trusts its clock. A node with other voters does not pass this guess on, and replaces it by their time.
 //! 8. With several voting machines, `confirmed` is also a time that a majority of clocks has reached. `date` is the
